@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { Closers, silentLogger, type RheaError } from "@rhea/common";
 import { embed, type EmbeddedRhea, type EmbedOptions } from "@rhea/embedded";
+import { RaftMethods } from "@rhea/proto";
+import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { blocksOf, prepareFolder } from "./harness/page.js";
@@ -122,7 +124,36 @@ describe("an embedded node under PD", function () {
     assert.deepEqual([listeners(), Buffer.poolSize], before);
   });
 
-  it("refuses a folder of the other mode untouched, and the README's program moves its keys", async () => {
+  it("requires the key after a failed first start, and keeps its data when its port or name changes", async () => {
+    await startPd();
+    const address = `127.0.0.1:${ports[0]}`;
+    const occupant = grpcNet().createServer();
+    await occupant.listen(address);
+    await assert.rejects(
+      start(0).finally(() => occupant.close(0)),
+      { code: "UNAVAILABLE" },
+    );
+    const node = await start(0);
+    await node.put("a", "1");
+    const keyless = closers.keep(grpcNet().connect(address));
+    await assert.rejects(keyless.unary(RaftMethods.Admission, {}, { timeoutMs: WAIT_MS }), {
+      code: "PERMISSION_DENIED",
+    });
+    const name = (await node.admin.stores())[0]!.store!.name;
+    await node.close();
+
+    const [before, after] = [`port-${ports.shift()}`, `port-${ports[0]}`];
+    await assert.rejects(start(0), new RegExp(`If ${before} is this node's folder, rename it to ${after} in`));
+    renameSync(at("db-0", before), at("db-0", after));
+    await (await start(0)).close();
+    await assert.rejects(start(0, { name: "app" }), new RegExp(`rename it to ${name} in .*set name: ${name}`));
+    renameSync(at("db-0", after), at("db-0", name));
+    await assert.rejects(start(0), new RegExp(`folder, set name: ${name}`));
+    const moved = await start(0, { name });
+    assert.deepEqual([moved.storeId, String(await moved.get("a"))], [node.storeId, "1"]);
+  });
+
+  it("refuses a folder of the other mode untouched, and the README's program moves its keys @long", async () => {
     await startPd();
     const [old, fresh] = [await start(0, FAKE), await start(1)];
     await Promise.all([old.put("a", "1"), old.put("b", "2", { ttlMs: 3_600_000 }), old.getSequence("n", 7)]);
@@ -148,7 +179,7 @@ describe("an embedded node under PD", function () {
     assert.deepEqual([moved.join(" "), await to.getLatestSequence("n")], ["1,false 2,true", 7]);
   });
 
-  it("replaces a lost disk under the same name and address, and restarts while PD is down", async () => {
+  it("replaces a lost disk under the same name and address, and restarts while PD is down @long", async () => {
     const pd = await startPd();
     const [first, , lost] = await startThree();
     await lost.close();
@@ -177,6 +208,7 @@ describe("an embedded node under PD", function () {
       return { ...(await ca.certificate("store", "a", clusterId)), clientCertFile: certFile, clientKeyFile: keyFile };
     };
     const [tls, guestTls] = [await filesOf(hostCa, CLUSTER_ID), await filesOf(guestCa, 8)];
+    await assert.rejects(start(0, { name: "b", tls }), { code: "PERMISSION_DENIED", message: /names another/ });
     await assert.rejects(start(0, { name: "b", tls }), { code: "PERMISSION_DENIED", message: /names another/ });
     const host = await start(0, { name: "a", tls });
     await host.put("owner", "host");

@@ -3,10 +3,18 @@
  * an application awaits `embed` and needs an error. No operator replaces a lost store here, so its successor does.
  */
 import { storeStateName, type Admin, type StoreInfo } from "@rhea/client";
-import { RheaError, withClosers } from "@rhea/common";
+import { RheaError, sleep, withClosers, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { PdPlan } from "./plan.js";
 
+/** The deadline for getting a store id and being accepted. */
+const FIRST_JOIN_MS = 30_000;
+/** A store that has been silent for less may be restarting, or looking for PD's new leader. */
+const SILENCE_MS = 30_000;
+/** Allows for PD's clock running slower than this one. */
+const MARGIN_MS = 500;
+
 interface JoinDependencies {
+  readonly scheduler: Scheduler;
   /** The store's name. */
   readonly name: string;
   /** Connect to PD with the credentials of the store, and of the client. */
@@ -18,28 +26,43 @@ interface JoinDependencies {
 
 interface JoinHooks {
   readonly beforeRegistering: () => Promise<readonly number[]>;
+  readonly onFirstJoin: () => void;
+  readonly onPhase: (phase: string) => void;
   readonly onJoinFailed: (error: RheaError) => void;
 }
 
 /** Returns the hooks for `startStore`. */
-export function joinHooks(plan: PdPlan, { name, asStore, asClient, hasStarted, onFatal }: JoinDependencies): JoinHooks {
-  let isFirstStart = false;
+export function joinHooks(plan: PdPlan, dependencies: JoinDependencies): JoinHooks {
+  const { scheduler, asStore, asClient, hasStarted, onFatal } = dependencies;
+  /** Set only if PD has never accepted the store. Any other store serves without PD, and keeps trying. */
+  let deadline: TimerHandle | undefined;
+  let status = "";
+  const failFirstJoin = (error: RheaError): void => {
+    if (deadline !== undefined && !hasStarted()) onFatal(joinError(plan, error));
+  };
+  const onFirstJoin = (): void => {
+    deadline ??= scheduler.setTimer(FIRST_JOIN_MS, () => {
+      const why = `it has not accepted this node within ${FIRST_JOIN_MS} ms (${status}): see PD's log`;
+      failFirstJoin(new RheaError("UNAVAILABLE", why));
+    });
+  };
   return {
     beforeRegistering: () =>
       withClosers(async (closers) => {
-        isFirstStart = true;
         const admin = closers.keep(asClient());
         // Both must be accepted before anything changes.
         await listStores(plan, closers.keep(asStore()));
-        const replaced = await retireLostStore(plan, name, await listStores(plan, admin), admin);
+        const replaced = await retireLostStore(plan, dependencies, await listStores(plan, admin), admin);
         await closers.close();
+        onFirstJoin();
         return replaced;
       }),
+    onFirstJoin,
+    onPhase: (phase) => void (status = phase),
     onJoinFailed: (error) => {
-      // A store with data serves without PD. UNAVAILABLE means that PD has been tried for 10 s.
-      const isLasting = !error.retryable || error.code === "UNAVAILABLE";
-      if (error.code === "PERMISSION_DENIED" || (isFirstStart && !hasStarted() && isLasting))
-        onFatal(joinError(plan, error));
+      status = error.message;
+      // UNAVAILABLE means that PD has been tried for 10 s.
+      if (!error.retryable || error.code === "UNAVAILABLE") failFirstJoin(error);
     },
   };
 }
@@ -65,14 +88,14 @@ async function listStores(plan: PdPlan, admin: Admin): Promise<StoreInfo[]> {
  */
 async function retireLostStore(
   plan: PdPlan,
-  name: string,
+  { name, scheduler }: JoinDependencies,
   listed: readonly StoreInfo[],
   admin: Admin,
 ): Promise<number[]> {
   const { replacesStore, dbPath, folder } = plan;
   const address = plan.store.advertiseAddress ?? plan.address;
-  const stores = listed.flatMap(({ store, connected, diskLost }) =>
-    store === null ? [] : { ...store, connected, diskLost },
+  const stores = listed.flatMap(({ store, connected, diskLost, lastHeartbeatMsAgo }) =>
+    store === null ? [] : { ...store, connected, diskLost, lastHeartbeatMsAgo },
   );
   if (replacesStore !== undefined && !stores.some(({ storeId }) => storeId === replacesStore))
     throw new RheaError(
@@ -96,8 +119,25 @@ async function retireLostStore(
     );
   }
   if (lost !== undefined) {
+    // The same name or address shows that the id is not mistyped.
+    const isConfirmed = lost.diskLost || lost.name === name || lost.address === address;
+    if (!isConfirmed && lost.lastHeartbeatMsAgo < SILENCE_MS) {
+      await sleep(scheduler, SILENCE_MS - lost.lastHeartbeatMsAgo + MARGIN_MS);
+      requireSilent(lost, await listStores(plan, admin));
+    }
     await admin.reportDiskLost(lost.storeId, { reason: `replaced by ${name}` });
     await admin.drainStore(lost.storeId);
   }
   return retired.map(({ storeId }) => storeId);
+}
+
+/** A new PD leader counts a store's silence from its own election. */
+function requireSilent({ storeId, name }: { storeId: number; name: string }, listed: readonly StoreInfo[]): void {
+  const info = listed.find(({ store }) => store?.storeId === storeId);
+  if (info?.connected === false && info.lastHeartbeatMsAgo >= SILENCE_MS) return;
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `embed: replacesStore: store ${storeId} (${name}) may be running, because PD has not missed it for ` +
+      `${SILENCE_MS} ms: check the id with rheactl stores`,
+  );
 }

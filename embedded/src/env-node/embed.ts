@@ -43,7 +43,7 @@ export function readOptions(file: string): EmbedOptions {
 
 /**
  * Starts a node in this process. It does not wait for the other nodes; calls do, until a majority runs. Under PD,
- * a node needs PD for its first start, and waits for it as long as for a call.
+ * a node needs PD for its first start, and waits for it as long as for a call. PD then has 30 s to accept it.
  *
  * @throws RheaError INVALID_CONFIG; LOCKED if the folders are in use; UNAVAILABLE if the port is, or PD is down;
  *   CLUSTER_MISMATCH, PERMISSION_DENIED or ALREADY_EXISTS if PD refuses the node; CLUSTER_MISMATCH, CORRUPTION,

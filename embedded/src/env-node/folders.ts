@@ -1,7 +1,7 @@
 /** The files of an embedded node beside its store's: its folders, its layout and name, and the cluster's key. */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { link, mkdir, open, readFile, realpath, rm, stat } from "node:fs/promises";
+import { link, mkdir, open, readdir, readFile, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { RheaError } from "@rhea/common";
@@ -10,6 +10,7 @@ import { layoutText, requireSameLayout, type NodePlan } from "../plan.js";
 
 const LAYOUT_FILE = "layout.json";
 const NAME_FILE = "name";
+const IDENTITY_FILE = "data/identity.json";
 const KEY_FILE = "cluster.key";
 const KEY_BYTES = 32;
 
@@ -21,7 +22,7 @@ export interface Folders {
   release(): Promise<void>;
 }
 
-/** Throws LOCKED, INVALID_CONFIG for another mode or layout, DISK_FAILED. */
+/** Throws LOCKED, INVALID_CONFIG for another mode, layout or folder, DISK_FAILED. */
 export async function lockFolders(plan: NodePlan): Promise<Folders> {
   const { folder: name, dbPath, raftDataPath } = plan;
   const [dataDir, logHome] = await withDiskErrorAdvice("dbPath and raftDataPath must be writable folders", async () => {
@@ -31,6 +32,7 @@ export async function lockFolders(plan: NodePlan): Promise<Folders> {
     await nodeDisk.mkdir(dbPath);
     await createOnce(file, `${layoutText(plan)}\n`);
     requireSameLayout(plan, file, await readFile(file, "utf8"));
+    if (plan.kind === "pd") await requireNoAbandonedData(plan);
     return [await privateFolder(join(dbPath, name)), await privateFolder(join(raftDataPath, name))] as const;
   });
   // LevelDB's own lock is per process, and a failed second attempt within the same process releases it.
@@ -45,6 +47,44 @@ export async function lockFolders(plan: NodePlan): Promise<Folders> {
     throw error;
   }
   return { dataDir, logDir: join(logHome, "log"), release };
+}
+
+/**
+ * A node's folder changes with its port, or when `name` is added or removed. It would then join as a new store, and
+ * doing that to one node after another loses the quorum. So a new node does not start beside data that may be its own.
+ */
+async function requireNoAbandonedData({ dbPath, raftDataPath, folder, name }: NodePlan): Promise<void> {
+  const hasData = (one: string): boolean => existsSync(join(dbPath, one, IDENTITY_FILE));
+  if (hasData(folder)) return;
+  const homes = [...new Set([dbPath, raftDataPath])].join(" and ");
+  const remedies: string[] = [];
+  for (const other of (await readdir(dbPath)).filter(hasData)) {
+    const nameFile = join(dbPath, other, NAME_FILE);
+    const oldName = existsSync(nameFile) ? (await readFile(nameFile, "utf8")).trim() : other;
+    const wasNamed = oldName === other;
+    if ((wasNamed && name !== undefined) || (await isLocked(join(dbPath, other)))) continue;
+    const steps = [
+      ...(wasNamed ? [] : [`rename it to ${name === undefined ? folder : oldName} in ${homes}`]),
+      ...(wasNamed || name !== undefined ? [`set name: ${oldName}, because a store keeps its name`] : []),
+    ];
+    remedies.push(`If ${other} is this node's folder, ${steps.join(", and ")}.`);
+  }
+  if (remedies.length === 0) return;
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `embed: ${dbPath} has no data in ${folder}, but has those of a stopped node. ${remedies.join(" ")} ` +
+      "If this node is new, start the others first, or give it its own dbPath",
+  );
+}
+
+async function isLocked(folder: string): Promise<boolean> {
+  try {
+    await (await lockDirectory(await realpath(folder))).release();
+    return false;
+  } catch (error) {
+    if (RheaError.from(error).code === "LOCKED") return true;
+    throw error;
+  }
 }
 
 /** Returns the store's name. A default name is random, because hosts and ports are reused. Throws DISK_FAILED. */

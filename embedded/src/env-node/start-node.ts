@@ -133,7 +133,8 @@ async function runStore(plan: NodePlan, run: StoreRun): Promise<void> {
   const { net, pdNet } = await netsOf(plan, name, folders, local, logger);
   const adminOn = (via: Net) => (): Admin =>
     connectAdmin({ ...plan.client, pd: config.pd, clusterId: config.clusterId }, { net: via });
-  const joining = { name, asStore: adminOn(pdNet), asClient: adminOn(clientNet), hasStarted, onFatal: run.onFatal };
+  const admins = { asStore: adminOn(pdNet), asClient: adminOn(clientNet) };
+  const joining = { name, ...admins, scheduler: killSwitch.scheduler, hasStarted, onFatal: run.onFatal };
   await superviseStore(config, {
     ...passedOn,
     ...(plan.kind === "pd" ? { fakePd: undefined, ...joinHooks(plan, joining) } : { fakePd: plan.fakePd }),

@@ -49,6 +49,7 @@ export async function cutover(context: CommandContext, name: string, options: Cu
     await requireSource(etcd, info);
     if (options.undo === true) {
       await print(context, { name, undone: true }, ["RESULT"], [[await undo({ etcd, keyspaces }, info)]]);
+      warn(context, "if a --switch command has run, switch the clients back now, before their leases expire");
       return;
     }
     await requireNoOtherAlarm(etcd, info);

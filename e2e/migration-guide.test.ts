@@ -142,6 +142,7 @@ describe("the migration guide", function () {
     for (const line of AUTH_SETUP) await onEtcd(line);
     await assertRefused("--without-auth", /could connect.*--client-names/);
     await assertRefused(checks("other"), /has no user "other"/);
+    await assertRefused(checks("other").replace(/^--to \S+ /, ""), /has no user "other"/);
     await assertRefused(`${checks()} --to-user app:wrong`, /password of user "app" is wrong/);
     await assertRefused(`${checks()} --to-cacert ${at("company.crt")}`, /not admitted.*certificate/);
     await assertRefused(`${checks()} --to-cacert ${admin.caFile}`, /does not work before the switch.*certificate/);

@@ -150,6 +150,7 @@ describe("a live migration from etcd", function () {
       [["sleep 3600 & exit 4"], "ended with 4"],
       [["sleep 3600; true", "--switch-timeout", "100ms"], "took over 100 ms"],
       [["true", "--via", move.address, "--switch-timeout", "2s"], "it leads to etcd"],
+      [["true", "--via", move.address], "within 3000 ms.*it leads to etcd"],
       [[await doing("alarm disarm", "put late 1")], "(alarm was disarmed|despite its alarm)"],
       [[await doing("role add late")], "users or roles changed"],
       [[await move.asCommand(() => move.rheactl("cutover", ["--undo"]).ended)], "alarm was disarmed"],

@@ -86,7 +86,10 @@ export function addKeyspaceCommands(program: Command, run: Runner): void {
   withAuth(withSource(keyspace.command("cutover <name>")))
     .description("stop the writes of the etcd that a keyspace follows, and open the keyspace")
     .option("--switch <command>", "shell command that moves the clients; runs while neither side takes writes")
-    .option("--switch-timeout <time>", "undo the cutover if moving the clients takes longer; default: 1m")
+    .option(
+      "--switch-timeout <time>",
+      "undo the cutover if moving the clients takes longer; default: 1m for --switch, then 3s for --via",
+    )
     .option("--via <endpoints>", "the URLs that clients dial; undo unless the switch moves them to the keyspace")
     .option("--to <endpoints>", "the keyspace's own URLs; each must admit a client before etcd's writes stop")
     .option("--to-cacert <file>", "that client's CA bundle, for --to and --via")

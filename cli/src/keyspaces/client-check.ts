@@ -27,6 +27,8 @@ export interface ClientOptions extends CredentialOptions<"to"> {
 
 /** A load balancer spreads connections, so a single one would miss a member that the switch has left in place. */
 const CONNECTIONS_PER_URL = 8;
+/** The default wait after the switch. It is short, because clients that have moved cannot renew leases meanwhile. */
+export const VIA_WAIT_MS = 3_000;
 const POLL_MS = 100;
 /** Longer than a store caches a refusal from before the users were loaded. */
 const ADMISSION_RETRY_MS = 1_500;
@@ -85,34 +87,40 @@ export class ClientCheck {
     if (this.#direct.length === 0 && (await storesUseTls(context))) {
       const problem = whyNobodyIsAdmitted(this.#keyspace, auth?.isEnabled === true, Date.now());
       refuseIf(problem, `no client could connect to keyspace ${name}`);
-      progress.warn("without --to, no client's credentials are tried before etcd's writes stop");
+      progress.warn("without --to, no client connects to the keyspace before etcd's writes stop");
     }
     const refused = `the client is not admitted to keyspace ${name}`;
     refuseIf(await this.#poll(this.#direct, ADMISSION_RETRY_MS), refused);
-    if (this.#direct.length > 0 || this.#credentials.user !== undefined)
+    const { user, certificates } = this.#credentials;
+    if (this.#direct.length > 0 || (user ?? certificates.cert) !== undefined)
       refuseIf(await loginProblem(auth, this.#credentials), refused);
   }
 
   /** Call it just before the fence, so that no idle timeout closes the connections in place of the switch. */
   async connectVia(): Promise<void> {
-    const problem = await this.#poll(this.#switched, ADMISSION_RETRY_MS, REACHES_ETCD);
+    const problem = await this.#poll(this.#switched, ADMISSION_RETRY_MS, { tolerated: REACHES_ETCD });
     refuseIf(problem, "the clients' address does not work before the switch");
   }
 
   /** Waits for up to `waitMs` until every connection through `--via` reaches the keyspace. */
   async requireSwitched(waitMs: number): Promise<void> {
-    const what = `the switch has not moved all old and new connections to keyspace ${this.#keyspace.name}`;
-    refuseIf(await this.#poll(this.#switched, waitMs), what);
+    const what = `the switch has not moved all old and new connections to keyspace ${this.#keyspace.name} within ${Math.max(0, Math.round(waitMs))} ms`;
+    const probeMs = Math.min(this.#migration.context.timeoutMs, Math.max(waitMs, VIA_WAIT_MS));
+    refuseIf(await this.#poll(this.#switched, waitMs, { probeMs }), what);
   }
 
   /** Resolves to undefined as soon as no connection has a problem, or to one that remains after `waitMs`. */
-  async #poll(connections: readonly Connection[], waitMs: number, tolerated?: string): Promise<string | undefined> {
+  async #poll(
+    connections: readonly Connection[],
+    waitMs: number,
+    { tolerated, probeMs }: { readonly tolerated?: string; readonly probeMs?: number } = {},
+  ): Promise<string | undefined> {
     const { context, signal } = this.#migration;
     for (const endMs = context.cli.now() + waitMs; ;) {
       stopIfInterrupted(signal);
       const problems = await Promise.all(
         connections.map(async ({ client, endpoint: { flag, url } }) => {
-          const problem = await this.#probe(client);
+          const problem = await this.#probe(client, probeMs);
           return problem === undefined || problem === tolerated ? [] : `${flag} ${url}: ${problem}`;
         }),
       );
@@ -123,8 +131,8 @@ export class ClientCheck {
   }
 
   /** Undefined if the connection reaches this keyspace and is admitted. */
-  async #probe(client: Client): Promise<string | undefined> {
-    const deadline = Date.now() + this.#migration.context.timeoutMs;
+  async #probe(client: Client, timeoutMs = this.#migration.context.timeoutMs): Promise<string | undefined> {
+    const deadline = Date.now() + timeoutMs;
     try {
       const response = await callUnary(client, ADMISSION_PROBE_PATH, Buffer.alloc(0), new Metadata(), deadline);
       const { header } = HeaderResponse.decode(response);

@@ -11,7 +11,7 @@ import { KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
 import { interruptible, print, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { startProgress, warn } from "../diagnostics.js";
-import { ClientCheck, type ClientOptions } from "./client-check.js";
+import { ClientCheck, VIA_WAIT_MS, type ClientOptions } from "./client-check.js";
 import { CutoverAttempt } from "./cutover-attempt.js";
 import { EtcdClient, type FromOptions } from "./etcd-client.js";
 import { liftFence, listFences, newCutoverId, requireNoOtherAlarm } from "./fence.js";
@@ -106,7 +106,7 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, clients: Cli
       hasSwitched = true;
       const endMs = context.cli.now() + switchTimeoutMs;
       await runSwitch(options.switch, context.cli.cwd, switchTimeoutMs, signal);
-      await clients.requireSwitched(endMs - context.cli.now());
+      await clients.requireSwitched(options.switchTimeout === undefined ? VIA_WAIT_MS : endMs - context.cli.now());
       await attempt.recheck(revision);
       stopIfInterrupted(signal);
     }

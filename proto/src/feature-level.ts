@@ -43,7 +43,10 @@ export const CHANGELOG_LEVEL = 5;
 export const PROCEDURES_LEVEL = 5;
 /** From this level on regions can have read replicas. An older PD leader would remove every learner. */
 export const LEARNERS_LEVEL = 5;
-/** From this level on PD waits for a saturated store in the best failure domain, instead of using a worse one. */
+/**
+ * A PD that supports this level waits for a saturated store in the best failure domain, whatever level is active. Once
+ * this one is, no older PD can lead, so the operator may request more repairs at once.
+ */
 export const PLACEMENT_WAIT_LEVEL = 11;
 /** From this level on regions merge. */
 export const MERGE_LEVEL = 6;

@@ -9,7 +9,11 @@ const ZONE = "topology.kubernetes.io/zone";
 type Domains = Readonly<Record<"node" | "zone", readonly string[]>>;
 
 /** For each level, the domain that holds the majority, once per affected region. `pd` has those that PD depends on. */
-export type Colocation = Domains & { readonly pd: Domains };
+export type Colocation = Domains & {
+  readonly pd: Domains;
+  /** The nodes with several voters of a group of five or more. Absent if there are none. */
+  readonly sharedNodes?: Readonly<Record<"regions" | "pd", readonly string[]>>;
+};
 
 type DomainOf = (record: MemberRecord) => string | undefined;
 
@@ -33,10 +37,23 @@ export function findColocation({ observed, view, stores, pds, desired }: Context
       domains.filter((other) => other === domain).length >= half ? (domain ?? []) : [],
     );
   };
+  const nodes = new Map(stores.map(({ pd, record }) => [pd?.storeId, record.host?.name]));
+  const sharedNodes = {
+    regions: view.regions.flatMap(({ peers }) =>
+      sharedAmong(peers.filter(({ isVoter }) => isVoter).map(({ storeId }) => nodes.get(storeId))),
+    ),
+    pd: sharedAmong(voters.map(({ record }) => record.host?.name)),
+  };
   return {
+    ...(sharedNodes.regions.length + sharedNodes.pd.length > 0 ? { sharedNodes } : {}),
     ...byLevel(observed.stores, schedulableHosts, ofRegions),
     pd: byLevel(observed.pds, schedulablePdHosts, ofPd),
   };
+}
+
+/** Two of three voters are a majority, which is reported as such. A group has four only during a change. */
+function sharedAmong(nodes: readonly (string | undefined)[]): readonly string[] {
+  return nodes.length < 5 ? [] : nodes.flatMap((node, index) => (nodes.indexOf(node) < index ? (node ?? []) : []));
 }
 
 function byLevel(
@@ -64,18 +81,24 @@ export function spreadCondition(colocation: Colocation | undefined, observedGene
   const common = { type: "ReplicasSpread", observedGeneration };
   if (colocation === undefined) return { ...common, status: "Unknown", reason: "RegionsUnknown", message: "" };
   const level = colocation.node.length + colocation.pd.node.length > 0 ? "node" : "zone";
+  const list = (domains: readonly string[]) => [...new Set(domains)].sort().join(", ");
+  // Five voters on three nodes are a valid layout, so this changes only the message.
+  const describeShared = (what: string, nodes: readonly string[] = []) =>
+    nodes.length === 0
+      ? []
+      : `voters of ${what} share a node (${list(nodes)}), so they survive fewer node failures than on a node each`;
   const describe = (domains: readonly string[], what: string, member: string) =>
     domains.length === 0
       ? []
-      : `one ${level} (${[...new Set(domains)].sort().join(", ")}) holds a majority of the voters of ${what}, which would stop without it: ` +
+      : `one ${level} (${list(domains)}) holds a majority of the voters of ${what}, which would stop without it: ` +
         `provide three ${level}s with room for a ${member}, and quota for one extra ${member}`;
   const { length } = colocation[level];
-  const message = [
+  const majorities = [
     describe(colocation[level], `${length} ${length === 1 ? "region" : "regions"}`, "store"),
     describe(colocation.pd[level], "PD", "PD member"),
-  ]
-    .flat()
-    .join("; ");
-  if (message === "") return { ...common, status: "True", reason: "Spread", message };
+  ].flat();
+  const { regions, pd } = colocation.sharedNodes ?? {};
+  const message = [majorities, describeShared("some regions", regions), describeShared("PD", pd)].flat().join("; ");
+  if (majorities.length === 0) return { ...common, status: "True", reason: "Spread", message };
   return { ...common, status: "False", reason: level === "node" ? "MajorityOnOneNode" : "MajorityInOneZone", message };
 }

@@ -10,7 +10,7 @@ export interface Disruptions {
   readonly storesMinAvailable: number;
   readonly pdMinAvailable: number;
   /** Whether a pod has data that would be lost with its node. Then not even an unready pod may be evicted. */
-  readonly hasLastCopy?: Readonly<Record<"pd" | "store", boolean>>;
+  readonly hasLastCopy: Readonly<Record<"pd" | "store", boolean>>;
 }
 
 /**

@@ -58,7 +58,8 @@ export function replacementHosts(
     .slice(0, MAX_TARGETS);
 }
 
-function isAsSpread(after: readonly Labels[], before: readonly Labels[], topology: Topology): boolean {
+/** Whether no more voters must share a domain at the locations `after` than at those `before`. */
+export function isAsSpread(after: readonly Labels[], before: readonly Labels[], topology: Topology): boolean {
   const limits = sharedPairs(before, topology);
   return sharedPairs(after, topology).every((pairs, index) => pairs <= (limits[index] ?? 0));
 }

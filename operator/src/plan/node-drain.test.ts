@@ -37,6 +37,10 @@ function member(word: string, hasOpenNode: boolean): Partial<MemberRecord> {
     creating: { ...local, process: { kind: "pending", cause: "starting", sinceMs: NOW, why: "" } },
     unready: { ...local, process: { kind: "running", sinceMs: NOW, isReady: false } },
     slow: { ...local, process: { kind: "running", sinceMs: NOW - 30_000, isReady: false } },
+    crashing: {
+      ...local,
+      process: { kind: "exited", code: 1, signal: null, atMs: NOW, failures: 5, failingSinceMs: NOW - 30_000 },
+    },
     new: { initialised: false, process: UNSCHEDULABLE, allowedHosts: [node] },
   };
   return states[state] ?? local;
@@ -55,7 +59,7 @@ function planOf(
     words.filter((word) => !word.endsWith("new")).map((word) => !word.includes("evicted"));
   const seen = observed({
     pds: ofPd.map((word, at) => pdRecord(at, member(word, open !== ""))),
-    stores: ofStores.map((word, at) => record(at, member(word, open !== ""))),
+    stores: ofStores.map((word, at) => record(at, { createdMs: NOW, ...member(word, open !== "") })),
     nextPdOrdinal: ofPd.length,
     nextOrdinal: ofStores.length,
     schedulableHosts: hosts,
@@ -63,8 +67,13 @@ function planOf(
     view: view({
       config: { ...view().config, replicas: desired.regionReplicas },
       members: joined(ofPd).map((isHealthy, at) => pdMember(at, { isLeader: at === 0, isHealthy })),
-      stores: joined(ofStores).map((isUp, at) => pdStore(at, isUp ? {} : { heartbeatMsAgo: NOW })),
-      regions: [region(5, [0, 1, 2].slice(0, desired.regionReplicas))],
+      stores: joined(ofStores).map((isUp, at) =>
+        pdStore(at, {
+          ...(isUp ? {} : { heartbeatMsAgo: NOW }),
+          ...(ofStores[at]?.endsWith(":full") ? { isLowOnSpace: true } : {}),
+        }),
+      ),
+      regions: [region(5, [0, 1, 2, 3, 4].slice(0, desired.regionReplicas))],
     }),
     ...change,
   });
@@ -160,6 +169,60 @@ describe("the budgets during a drain", () => {
 
   it("allow an eviction while an additional member cannot be scheduled", () => {
     assert.deepEqual(minimumsOf("a1 b1 c1 c2:new"), [2, 2]);
+  });
+});
+
+describe("the stand-in for an evicted store", () => {
+  const GIVEN_UP = /^region 5: replace the peer on demo-store-2/;
+
+  for (const stores of ["a1 b1 c1:evicted c1:evicted", "a1 b1 c1:evicted c1:evicted a1 b1"]) {
+    const storeReplicas = stores.split(" ").length;
+
+    it(`is not another evicted store of ${stores}`, () => {
+      assert.equal(planOf({ stores }, { storeReplicas }).steps, "");
+      assert.equal(planOf({ stores, open: "a1 c2" }, { storeReplicas }).steps, `add demo-store-${storeReplicas} on c2`);
+      assert.match(planOf({ stores: `${stores} c2`, open: "a1 c2" }, { storeReplicas }).steps, GIVEN_UP);
+    });
+  }
+
+  it("is not another evicted store in a scale-in", () => {
+    assert.equal(planOf({ stores: "a1 b1 c1:evicted c1:evicted a1 b1" }, { storeReplicas: 5 }).steps, "");
+  });
+
+  for (const state of ["creating", "unready", "crashing", "full"]) {
+    it(`is not a store that is ${state}, and no store is added or drained meanwhile`, () => {
+      for (const open of ["a1 c2", "a1", ""])
+        assert.equal(planOf({ stores: `a1 b1 c1:evicted a1 c2:${state}`, open }, { storeReplicas: 4 }).steps, "", open);
+    });
+  }
+
+  it("takes over although the other voters are full or evicted", () => {
+    assert.match(planOf({ stores: "a1:full b1:full c1:evicted c2" }).steps, GIVEN_UP);
+    const five = { storeReplicas: 5, regionReplicas: 5 };
+    assert.match(planOf({ stores: "a1 b1 c1:evicted d1:evicted e1 c2" }, five).steps, GIVEN_UP);
+  });
+
+  it("is added although the other stores are as many as desired", () => {
+    const after = (added: string) => planOf({ stores: `a1 b1 c1:evicted a2${added}`, open: "a1 a3 c2" });
+    assert.equal(after("").steps, "add demo-store-4 on c2");
+    assert.doesNotMatch(after("").message("Blocked"), /replace it now/);
+    assert.equal(after(" c2:new").steps, "");
+    assert.match(after(" c2").steps, GIVEN_UP);
+  });
+});
+
+describe("five voters", () => {
+  it("keep ReplicasSpread True on fewer than five nodes, with a message", () => {
+    const [apart, shared] = ["a1 a2 b1 b2 c1", "a1 a1 b1 c1 d1"];
+    for (const [stores, pds, expected] of [
+      [apart, apart, /^$/],
+      [shared, apart, /^voters of some regions share a node \(a1\).*fewer node failures/],
+      [apart, shared, /^voters of PD share a node \(a1\)/],
+    ] as const) {
+      const { status, message } = planOf({ stores, pds }, { storeReplicas: 5, regionReplicas: 5, pdReplicas: 5 });
+      assert.equal(status.conditions.find(({ type }) => type === "ReplicasSpread")?.status, "True");
+      assert.match(message("ReplicasSpread"), expected);
+    }
   });
 });
 

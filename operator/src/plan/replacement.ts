@@ -80,8 +80,12 @@ function reportOverdue({ record, isLeaving, replacementHosts = [] }: ClassifiedS
   const override = `run kubectl rhea drain on ${name}`;
   if (replacementHosts.length === 0) return reportKept(record, override);
   const isWaiting = !isLeaving || stores.some((store) => isMember(store) && !isRegistered(store));
-  const reason = `${nodeConflict?.why ?? ""}; it is kept until a new store runs apart from its peers`;
-  return blocked(name, isWaiting ? reason : `${reason}; to replace it now, ${override}`, { isWaiting });
+  const reason = `${nodeConflict?.why ?? ""}; it is kept until a store with free disk space serves apart from its peers`;
+  return blocked(
+    name,
+    isWaiting ? reason : `${reason}; to accept the risk of replicas sharing a node or zone, ${override}`,
+    { isWaiting },
+  );
 }
 
 function isReplacement({ kind, origin }: PdOperation): boolean {

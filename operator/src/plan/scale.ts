@@ -2,9 +2,8 @@ import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from 
 import { isEmpty, isTransient, isMember, isServing, type Context, type ClassifiedStore } from "./store-health.js";
 import type { SpreadDecision } from "./spread.js";
 import { planDrains } from "./drains.js";
-import { storeTopology } from "./evicted-stores.js";
-import { isRedundant } from "./failure-domains.js";
-import { awaitsNode } from "./node-conflict.js";
+import { assessEvicted } from "./evicted-stores.js";
+import { awaitsNode, isOverdue } from "./node-conflict.js";
 import { START_GRACE_MS } from "./member-state.js";
 import { deadStores, deleteUnregistered, protectUnknownStore } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
@@ -104,7 +103,8 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   if (unsettled.length > 0) {
     return wait(`a store drains when ${unsettled.map(({ record }) => record.name).join(", ")} is up`);
   }
-  const live = members.filter(isServing).length;
+  const serving = members.filter(isServing);
+  const live = serving.length;
   const known = members.filter(isRegistered);
   // If all serving stores are needed for voters and learners, choose among those that do not serve.
   const idle =
@@ -117,9 +117,11 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   if (remaining < desired.regionReplicas) {
     return blocked("cluster", `${goal}: ${victim.record.name} is not drained: ${proof}`);
   }
-  const records = known.map(({ record }) => record);
-  if (awaitsNode(victim.record) && !isRedundant(victim.record, records, storeTopology(desired))) {
-    const { name } = victim.record;
+  const isNeeded = awaitsNode(victim.record) && assessEvicted(victim, known, { ...context, serving }).isNeeded;
+  // An overdue store is given up as soon as another can take over, so no serving store must leave in its place.
+  const awaited = isNeeded ? victim : members.find(isOverdue);
+  if (awaited !== undefined) {
+    const { name } = awaited.record;
     return blocked(
       "cluster",
       `${goal}: a store drains when ${name} is back: without it, more replicas would share a node or zone`,

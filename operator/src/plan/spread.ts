@@ -35,16 +35,20 @@ export function decideSpread(context: Context, wanted: number): SpreadDecision {
   const attempt = openAttempt(observed.spread, registered, wanted);
   const abandoned = joining.find((store) => store.record.ordinal === attempt?.ordinal && isLate(store, now));
   if (abandoned !== undefined) return { attempt, abandoned };
-  // The replacement of an evicted store is placed by its own rule.
-  if (context.stores.some((store) => store.isLeaving && isOverdue(store))) return { attempt };
   if (registered.length !== wanted || joining.length > 1) return { attempt };
-  const targets = targetsOf(registered, context);
+  // With enough stores besides an evicted one, only an extra store can take over from it.
+  const evicted = context.stores.find((store) => store.isLeaving && isOverdue(store));
+  const targets = targetsOf(registered, context, evicted?.replacementHosts);
   const [newest] = targets;
   if (newest === undefined) return { attempt };
   const [pendingStore] = joining;
+  const mayStart =
+    evicted === undefined
+      ? isSteady(context) || lacksDomain(context)
+      : registered.every((store) => isServing(store) || isOverdue(store));
   const isWanted =
     pendingStore === undefined
-      ? isDue(attempt, newest, observed.nextOrdinal, now) && (isSteady(context) || lacksDomain(context))
+      ? isDue(attempt, newest, observed.nextOrdinal, now) && mayStart
       : !isLate(pendingStore, now);
   if (!isWanted) return { attempt };
   const ordinal = pendingStore?.record.ordinal ?? observed.nextOrdinal;
@@ -79,7 +83,11 @@ function isLate({ record: { process, createdMs = -Infinity } }: ClassifiedStore,
 }
 
 /** The hosts where a new store, followed by a scale-in, would lower the cost. The most recently ready comes first. */
-function targetsOf(stores: readonly RegisteredStore[], context: Context): readonly SchedulableHost[] {
+function targetsOf(
+  stores: readonly RegisteredStore[],
+  context: Context,
+  allowed: readonly Host[] | undefined,
+): readonly SchedulableHost[] {
   const { observed, desired, now } = context;
   const [template] = stores;
   const hosts = hostsOf(stores);
@@ -97,7 +105,7 @@ function targetsOf(stores: readonly RegisteredStore[], context: Context): readon
     const remaining = hostsOf([added, ...stores].filter((store) => store !== victim));
     return compareSortKeys(costOf(remaining, keys, desired.regionReplicas), before) < 0;
   };
-  return stableTargets(observed.schedulableHosts, now, helps);
+  return stableTargets(observed.schedulableHosts, now, (host) => (allowed?.includes(host) ?? true) && helps(host));
 }
 
 /**

@@ -85,7 +85,7 @@ export function makeContext(observed: Observed, desired: DesiredCluster, now: nu
     const pd = view === undefined ? undefined : pdStoreOf(view, record.name);
     return { record, pd, health: classifyStore(record, { pd, view, isRollingOut }, desired, now) };
   });
-  const needed = neededEvictedStores(individually, observed, desired);
+  const needed = neededEvictedStores(individually, { observed, desired, serving: individually.filter(isServing) });
   const classified = individually.map((store) => {
     const replacementHosts = needed.get(store.record.name);
     if (replacementHosts === undefined) return store;
@@ -137,7 +137,7 @@ export function isMember({ health, isLeaving }: ClassifiedStore): boolean {
  * Stricter than `live`: PD may not have noticed a lost host yet, or may have a new leader that the store has not
  * connected to.
  */
-export function isServing(store: ClassifiedStore): boolean {
+export function isServing(store: Omit<ClassifiedStore, "isLeaving">): boolean {
   return store.health.kind === "live" && isConnectedToPd(store);
 }
 
@@ -147,7 +147,7 @@ export function isResponsive(store: ClassifiedStore): boolean {
   return isServing(store) || (health.kind === "draining" && health.isRunning && isConnectedToPd(store));
 }
 
-function isConnectedToPd({ record, pd }: ClassifiedStore): boolean {
+function isConnectedToPd({ record, pd }: Pick<ClassifiedStore, "record" | "pd">): boolean {
   return hostLossOf(record) === undefined && pd?.isConnected === true;
 }
 

@@ -21,7 +21,7 @@ describe("spec.etcd", () => {
     await syncObjects(
       fixture.caches,
       objects,
-      { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } },
+      { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2, hasLastCopy: { pd: false, store: false } } },
       fixture.writer,
     );
     const store = buildStorePod({ cluster, desired, name: "demo-store-0", image: "i", podSettings: podSettings.store })
@@ -59,7 +59,7 @@ describe("spec.etcd", () => {
       await syncObjects(
         fixture.caches,
         objects,
-        { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } },
+        { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2, hasLastCopy: { pd: false, store: false } } },
         fixture.writer,
       );
       const [store] =

@@ -36,7 +36,7 @@ function planOf(isReady: boolean, blocked: readonly Blocked[] = [], autoscale?: 
       stores: [],
       plan: [],
     } as unknown as Plan["status"],
-    disruptions: { storesMinAvailable: 2, pdMinAvailable: 0 },
+    disruptions: { storesMinAvailable: 2, pdMinAvailable: 0, hasLastCopy: { pd: false, store: false } },
     ...(autoscale === undefined ? {} : { autoscale }),
   };
 }

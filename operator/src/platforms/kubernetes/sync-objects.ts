@@ -42,9 +42,9 @@ export async function syncObjects(
 ): Promise<readonly Blocked[]> {
   const budgets = [
     ...(identity.pdCluster === undefined
-      ? [buildDisruptionBudget(identity, "pd", disruptions.pdMinAvailable, disruptions.hasLastCopy?.pd)]
+      ? [buildDisruptionBudget(identity, "pd", disruptions.pdMinAvailable, disruptions.hasLastCopy.pd)]
       : []),
-    buildDisruptionBudget(identity, "store", disruptions.storesMinAvailable, disruptions.hasLastCopy?.store),
+    buildDisruptionBudget(identity, "store", disruptions.storesMinAvailable, disruptions.hasLastCopy.store),
   ];
   const refused = await ensureAll(poddisruptionbudgets.store, RESOURCES.podDisruptionBudgets, budgets, writer);
   const { isEnabled, clientNamespaceLabels } = desired.networkPolicy;

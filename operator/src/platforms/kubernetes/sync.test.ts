@@ -26,7 +26,9 @@ import { reconcileCluster } from "./reconcile.js";
 import { syncMembers } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
 
-const DISRUPTIONS = { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } };
+const DISRUPTIONS = {
+  disruptions: { storesMinAvailable: 2, pdMinAvailable: 2, hasLastCopy: { pd: false, store: false } },
+};
 
 const CLAIMS = RESOURCES.persistentVolumeClaims;
 const DELETED = { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } };

@@ -21,7 +21,12 @@ async function change(fixture: Fixture, spec: object): Promise<void> {
   for (let round = 0; round < 3; round++) {
     writes.splice(0);
     await syncServices(caches, fixture.objects(), observed, writer);
-    await syncObjects(caches, fixture.objects(), { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } }, writer);
+    await syncObjects(
+      caches,
+      fixture.objects(),
+      { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2, hasLastCopy: { pd: false, store: false } } },
+      writer,
+    );
     await syncMembers(caches, fixture.objects(), observed, writer);
     await syncCommonMetadata(caches, fixture.objects(), writer);
   }

@@ -65,7 +65,7 @@ describe("cluster worlds", function () {
       ] as const)
         await run(scenario, 1, 1);
       await run("restrictions", 1, 3);
-      await run("longDrain", 1, 6);
+      await run("longDrain", 1, 12);
       await run("nodesReplaced", 1, 4);
     };
     await Promise.all([run("chaos", 2, SEEDS), runOthers()]);

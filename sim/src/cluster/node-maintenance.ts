@@ -1,6 +1,6 @@
 /**
- * Long node drains, and node removals as an autoscaler makes them, on node-local volumes. Nothing fails here and every
- * eviction obeys the budgets, so any loss of data or of fault tolerance is the operator's doing.
+ * Long node drains, and node removals as an autoscaler makes them, on node-local volumes. Nothing fails here and one
+ * node leaves at a time, so any loss of data or of fault tolerance is the operator's doing.
  */
 import type { RheaClusterSpec, RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
@@ -8,7 +8,7 @@ import { LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
 import type { Until } from "../world/progress.js";
 import { destroyNode, evictPods } from "./faults.js";
 import type { Group } from "./ground-truth.js";
-import { CLUSTER, KUBECTL, memberOf } from "./names.js";
+import { CLUSTER, keyOf, KUBECTL, memberOf } from "./names.js";
 import { retireNode, unexplainedWait } from "./restrictions.js";
 import { differences } from "./settled.js";
 import type { ClusterSimulation } from "./simulation.js";
@@ -24,13 +24,18 @@ interface Run {
   readonly until: Until;
 }
 
-/** Three stores on node-local volumes. */
-export function onLocalVolumes(spec: RheaClusterSpec, regionReplicas: 1 | 3, pdReplicas: 1 | 3): RheaClusterSpec {
+/** Puts the stores and PD on node-local volumes. */
+export function onLocalVolumes(
+  spec: RheaClusterSpec,
+  regionReplicas: 1 | 3,
+  pdReplicas: 1 | 3,
+  storeReplicas = 3,
+): RheaClusterSpec {
   const storage = { size: "10Gi", className: LOCAL_CLASS };
   return {
     ...spec,
     pd: { replicas: pdReplicas, storage },
-    stores: { replicas: 3, storage },
+    stores: { replicas: storeReplicas, storage },
     regions: { replicas: regionReplicas },
     failover: { deadAfterSeconds: DEAD_AFTER_MS / 1000 },
   };
@@ -48,12 +53,24 @@ const DURING_DRAIN: Readonly<Record<string, (sim: ClusterSimulation, node: strin
   },
   scaledOutAndIn: (sim) => {
     const { spec } = sim;
-    sim.spec = { ...spec, pd: { ...spec.pd, replicas: 5 }, stores: { ...spec.stores, replicas: 4 } };
+    sim.spec = {
+      ...spec,
+      pd: { ...spec.pd, replicas: 5 },
+      stores: { ...spec.stores, replicas: spec.stores.replicas + 1 },
+    };
     sim.queue.plan(3 * DEAD_AFTER_MS, () => (sim.spec = spec));
   },
 };
 
-/** Drains one of three nodes for longer than `deadAfterSeconds`. Its members are replaced only on a spare node. */
+/** Consecutive seeds run every variant with one store per node, and then with two. */
+export function storesForLongDrain(seed: number): number {
+  return Math.ceil(seed / Object.keys(DURING_DRAIN).length) % 2 === 1 ? 3 : 6;
+}
+
+/**
+ * Drains one of three nodes for longer than `deadAfterSeconds`. Its PD member and last store are replaced only on a
+ * spare node.
+ */
 export async function drainForLong({ sim, until }: Run, seed: number): Promise<void> {
   const { machines, kubelets, queue, random, groundTruth } = sim;
   const variants = Object.keys(DURING_DRAIN);
@@ -63,6 +80,10 @@ export async function drainForLong({ sim, until }: Run, seed: number): Promise<v
   sim.count(variant);
   watchFaultTolerance(sim);
   retireNode(sim, node);
+  // The budget lets only one of two stores go, and the other then takes over its voters. `--disable-eviction` stops
+  // both.
+  const isForced = members.length > 2 && seed % 2 === 0;
+  if (isForced) for (const name of members) sim.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
   await until(LIMIT_MS, "the drain hangs", () => podsOn(sim, node));
   DURING_DRAIN[variant]?.(sim, node);
   const endMs = queue.nowMs + 6 * DEAD_AFTER_MS;
@@ -70,7 +91,8 @@ export async function drainForLong({ sim, until }: Run, seed: number): Promise<v
     queue.nowMs < endMs ? "waits" : unexplainedWait(sim),
   );
   const replaced = members.filter((name) => groundTruth.hasLeft(name));
-  if (replaced.length !== (variant === "spareNode" ? members.length : 0))
+  const kept = variant === "spareNode" ? 0 : isForced ? members.length : 2;
+  if (members.length - replaced.length !== kept)
     throw new Error(`a long drain (${variant}) replaced ${replaced.join(" and ") || "nothing"}`);
   if (machines.restore(node)) kubelets.nodeReturns(node);
   for (const name of machines.names()) machines.setCordoned(name, false);

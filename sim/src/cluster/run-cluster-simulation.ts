@@ -12,7 +12,7 @@ import { FAULTS } from "./faults.js";
 import { OperatorDeployment } from "./operator-deployment.js";
 import { Invariants } from "./invariants.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
-import { drainForLong, onLocalVolumes, replaceNodes } from "./node-maintenance.js";
+import { drainForLong, onLocalVolumes, replaceNodes, storesForLongDrain } from "./node-maintenance.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { RESTRICTIONS, liftRestrictions, unexplainedWait } from "./restrictions.js";
 import { differences, normalizedObjects } from "./settled.js";
@@ -158,7 +158,7 @@ function setUp(sim: ClusterSimulation, scenario: ClusterScenario, seed: number):
     scenario === "learners" ? 1 : 0,
     scenario === "restrictions" ? 0.9 : 0.5,
   );
-  if (scenario === "longDrain") return onLocalVolumes(drawn, 3, 3);
+  if (scenario === "longDrain") return onLocalVolumes(drawn, 3, 3, storesForLongDrain(seed));
   if (scenario === "nodesReplaced") return onLocalVolumes(drawn, seed % 2 === 1 ? 1 : 3, seed % 4 < 2 ? 1 : 3);
   return scenario === "nodeReturns" ? onePerNode(sim, drawn) : isDrain ? threeStores(sim, drawn) : drawn;
 }

@@ -100,7 +100,7 @@ async function retireLostStore(
   if (replacesStore !== undefined && !stores.some(({ storeId }) => storeId === replacesStore))
     throw new RheaError(
       "INVALID_CONFIG",
-      `embed: replacesStore: PD knows no store ${replacesStore}: see rheactl stores`,
+      `embed: replacesStore: PD knows no store ${replacesStore}: see rheactl stores, or remove the option if this is a new or restored cluster`,
     );
   const members = stores.filter(({ state }) => storeStateName(state) !== "tombstone");
   const lost = members.find(({ storeId }) => storeId === replacesStore);

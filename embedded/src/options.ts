@@ -85,7 +85,7 @@ export interface EmbedOptions {
   readonly labels?: Readonly<Record<string, string>>;
   /**
    * Under PD: the id of a store whose disk is lost. PD re-creates its replicas at once, and this node may take over its
-   * name and address. It applies only to a start with empty folders, so it can stay in the options.
+   * name and address. It applies only to a start with empty folders.
    */
   readonly replacesStore?: number;
   /**

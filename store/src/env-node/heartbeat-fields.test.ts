@@ -105,7 +105,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.ok(bytesIn("kv", /./) > 800_000);
       await when(
         "the sizes agree",
-        async () => (await measure()).usedSize === bytesIn("kv", /./) + bytesIn("log", /\.wal$/),
+        async () => (await measure()).usedSize === bytesIn("kv", /^(?!LOG)/) + bytesIn("log", /\.wal$/),
       );
     });
 

@@ -139,7 +139,7 @@ describe("a hostile tenant @slow", function () {
   });
 
   it("cannot pile up the responses of writes behind a queue that it has clogged", async () => {
-    const rig = await Rig.start();
+    const rig = await Rig.start({ historyMs: 0 });
     const { tenant } = rig.peer(1).replica;
     await rig.at(1).fill(keysUpTo(1_000));
     rig.log.isHeld = true;
@@ -376,7 +376,7 @@ describe("a hostile tenant @slow", function () {
   });
 
   it("cannot fill the disk behind a snapshot that it does not read", async () => {
-    const rig = await Rig.start();
+    const rig = await Rig.start({ historyMs: 0 });
     const { state } = rig.peer(1).replica;
     await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
     const snapshot = rig.at(1).begin("Snapshot", {}, { readMs: Infinity });

@@ -302,7 +302,7 @@ describe("a watch whose replica is lost", function () {
   });
 
   it("has all its watchers resumed, though the first stays behind @slow", async () => {
-    const call = await rig.at(2).watch({ key: "busy" }, { readMs: 200 });
+    const call = await rig.at(2).watch({ key: "busy" }, { readMs: 1_600 });
     for (let count = 0; count < 5; count++) call.send({ createRequest: { key: "quiet" } });
     await rig.time.advance(2_000);
     for (let count = 0; count < 120; count++) {

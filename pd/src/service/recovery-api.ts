@@ -20,10 +20,12 @@ import { RECONNECT_MS } from "./region-health.js";
  * Notes the address of a store that cannot register, in memory only. The store must repeat this within `RECONNECT_MS`
  * to stay listed. An announcement that contradicts a registered identity is ignored.
  */
-export function announceStore(coordinator: Coordinator, request: AnnounceStoreRequest): RecoveryAckInit {
+export async function announceStore(coordinator: Coordinator, request: AnnounceStoreRequest): Promise<RecoveryAckInit> {
   if (request.store === null) throw new RheaError("INVALID_ARGUMENT", "AnnounceStore: store is missing");
   const store = identityFromProto(request.store);
   const { cluster, loss } = coordinator;
+  // If no store can register, an empty PD has no other sign that its records are lost.
+  if (!loss.isLost && !coordinator.isBootstrapped) await loss.admit(store, false);
   const atMs = coordinator.nowMs();
   for (const [id, earlier] of loss.announced) if (atMs - earlier.atMs > RECONNECT_MS) loss.announced.delete(id);
   const known = cluster.stores.get(store.storeId);

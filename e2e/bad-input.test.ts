@@ -3,7 +3,7 @@
  * programs.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
@@ -52,6 +52,12 @@ describe("npm start with wrong input", () => {
       assert.ok(!existsSync(dataDir));
     });
   }
+
+  it("answers without loading the Kubernetes client, which takes longer than all else", () => {
+    const options = { env: { ...process.env, NODE_DEBUG: "esm" }, maxBuffer: 1 << 28 };
+    const { stderr } = spawnSync(process.execPath, [PROGRAMS.start, "--nonsense"], options);
+    assert.deepEqual([stderr.includes("local-cluster.js"), stderr.includes("@kubernetes/client-node/")], [true, false]);
+  });
 
   it("refuses a data directory that cannot be one", async () => {
     writeFileSync(file, CLUSTER);

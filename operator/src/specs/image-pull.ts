@@ -3,7 +3,7 @@
  * images need not restart for them. The pod's own fields do not tell: admission and its ServiceAccount may change both.
  */
 import type { DesiredCluster } from "../api/index.js";
-import { rheaContainer, type Pod } from "../kube/index.js";
+import type { Pod } from "../kube/index.js";
 
 const IMAGE_PULL_ANNOTATION = "rheakv.io/image-pull";
 
@@ -12,10 +12,9 @@ export function imagePullAnnotations(desired: DesiredCluster): Record<string, st
 }
 
 /** Undefined if nothing has changed. A pod of an earlier operator has no record, and is judged by its fields. */
-export function describePullChange(pod: Pod, desired: DesiredCluster): string | undefined {
+export function describePullChange(pod: Pod, pullPolicy: string, desired: DesiredCluster): string | undefined {
   const secrets = (pod.spec?.imagePullSecrets ?? []).map(({ name = "" }) => name);
-  const before =
-    pod.metadata?.annotations?.[IMAGE_PULL_ANNOTATION] ?? textOf(rheaContainer(pod)?.imagePullPolicy ?? "", secrets);
+  const before = pod.metadata?.annotations?.[IMAGE_PULL_ANNOTATION] ?? textOf(pullPolicy, secrets);
   const now = textOf(desired.imagePullPolicy, desired.imagePullSecrets);
   return before === now ? undefined : `imagePullPolicy and imagePullSecrets ${before} -> ${now}`;
 }

@@ -94,7 +94,7 @@ export function findInitProblem(pod: Pod): Problem | undefined {
 export function outdatedPullSettings(pod: Pod, desired: DesiredCluster): string | undefined {
   const statuses = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
   const lacksImage = statuses.some(({ state }) => IMAGE_REASONS.has(state?.waiting?.reason ?? ""));
-  return lacksImage ? describePullChange(pod, desired) : undefined;
+  return lacksImage ? describePullChange(pod, rheaContainer(pod)?.imagePullPolicy ?? "", desired) : undefined;
 }
 
 function imageProblem(pod: Pod): Problem | undefined {

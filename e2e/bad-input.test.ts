@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -54,9 +54,15 @@ describe("npm start with wrong input", () => {
   }
 
   it("answers without loading the Kubernetes client, which takes longer than all else", () => {
-    const options = { env: { ...process.env, NODE_DEBUG: "esm" }, maxBuffer: 1 << 28 };
-    const { stderr } = spawnSync(process.execPath, [PROGRAMS.start, "--nonsense"], options);
-    assert.deepEqual([stderr.includes("local-cluster.js"), stderr.includes("@kubernetes/client-node/")], [true, false]);
+    const coverage = join(folder, "coverage");
+    spawnSync(process.execPath, [PROGRAMS.start, "--nonsense"], {
+      env: { ...process.env, NODE_V8_COVERAGE: coverage },
+    });
+    const loaded = readdirSync(coverage)
+      .map((name) => readFileSync(join(coverage, name), "utf8"))
+      .join();
+    rmSync(coverage, { recursive: true });
+    assert.deepEqual([loaded.includes("local-cluster.js"), loaded.includes("@kubernetes/client-node/")], [true, false]);
   });
 
   it("refuses a data directory that cannot be one", async () => {

@@ -59,8 +59,9 @@ jobs:
           init-shell: none
       - name: Test as root, which Kubernetes and the disk fault tests need
         env:
+          DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}
           COMMAND: ${{ inputs.all && 'npm run test:all' || '.ci/run' }}
           DEFAULT_SEED: ${{ inputs.seed }}
         run: |
           sudo -H git config --global --add safe.directory '*'
-          sudo -H env "PATH=$PATH" ${DEFAULT_SEED:+"DEFAULT_SEED=$DEFAULT_SEED"} bash -c "$COMMAND"
+          sudo -H env "PATH=$PATH" "DEBIAN_MIRROR=$DEBIAN_MIRROR" ${DEFAULT_SEED:+"DEFAULT_SEED=$DEFAULT_SEED"} bash -c "$COMMAND"

@@ -13,7 +13,7 @@ for (const variable of ["ETCD_34", "ETCD_35"]) {
     this.timeout(60_000);
     const path = folderPerTest();
 
-    it("stops writes until it is lifted @slow", async () => {
+    it(`stops writes until it is lifted ${variable === "ETCD_34" ? "@slow" : "@long"}`, async () => {
       const from = `http://127.0.0.1:${await freePort()}`;
       const flags = `--listen-client-urls=${from} --advertise-client-urls=${from} --listen-peer-urls=http://127.0.0.1:0`;
       const child = spawn(program, flags.split(" "), { cwd: path(), stdio: ["ignore", "ignore", "pipe"] });

@@ -3,6 +3,7 @@
  * streamed; only the increments go through scratch space.
  */
 import { decodeRowBlock, firstWhere, isInRange, type RowChange, type KeyRange } from "@rhea/common";
+import { ROW_KINDS, rowPrefixes } from "@rhea/proto";
 import { readBlocks, readPoint } from "../repository/read-blocks.js";
 import type { BlockRef, PointRange, Repository, RestorePoint } from "../repository/restore-point.js";
 import { ChangeSorter } from "./change-sorter.js";
@@ -11,11 +12,10 @@ import { changesIn, containsKey, intersectionOf, mergeJoin, overlapping, overlay
 import type { Batches, KeyChange, Layer } from "./layers.js";
 import { memoryScratch, type Scratch } from "./scratch.js";
 
-/** The first character of an engine key. These and the two below must match store/src/format/keys.ts. */
-export const NAMESPACE = { values: "d", keyspaces: "e", sequences: "s" } as const;
-/** These rows are not restored as such: committed intents are resolved into values. */
-export const INTENTS = "t";
-const TXN_RECORDS = "x";
+const { values, keyspaces, sequences, intents, txnRecords } = ROW_KINDS;
+export const NAMESPACE = { values: values.prefix, keyspaces: keyspaces.prefix, sequences: sequences.prefix };
+export const INTENTS = intents.prefix;
+const TXN_RECORDS = txnRecords.prefix;
 export const ALL_KEYS: KeyRange = { start: "", end: "" };
 
 export interface MaterializedRow {
@@ -73,9 +73,10 @@ export async function materializePoint(
   point: RestorePoint,
   options: MaterializeOptions = {},
 ): Promise<MaterializedPoint> {
-  const { range: wanted = ALL_KEYS, namespaces = Object.values(NAMESPACE) } = options;
+  const { range: wanted = ALL_KEYS, namespaces = rowPrefixes("restored") } = options;
   if (!namespaces.includes(NAMESPACE.values)) return materializeRows(repository, point, wanted, namespaces, options);
-  const materialized = await materializeRows(repository, point, wanted, [...namespaces, INTENTS, TXN_RECORDS], options);
+  const needed = [...namespaces, ...rowPrefixes("resolved")];
+  const materialized = await materializeRows(repository, point, wanted, needed, options);
   // A transaction's record is at its primary key, which is its highest key, so it can lie beyond the requested range.
   async function* recordsIn(range: KeyRange): Batches<MaterializedRow> {
     const isMaterialized = wanted.end === "" || range.end <= wanted.end;

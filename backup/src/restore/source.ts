@@ -3,6 +3,7 @@
  * permissions.
  */
 import { RheaError, type KeyRange } from "@rhea/common";
+import { rowPrefixes } from "@rhea/proto";
 import type { ChainSummary } from "../repository/catalog.js";
 import { earliestTimeOf } from "../repository/data-order.js";
 import { newestPoints, resolvePoint } from "../repository/resolve.js";
@@ -35,7 +36,7 @@ export interface RestoreSource {
 }
 
 const NAMESPACES_OF = {
-  cluster: Object.values(NAMESPACE),
+  cluster: rowPrefixes("restored"),
   prefix: [NAMESPACE.values, NAMESPACE.sequences],
   keyspace: [NAMESPACE.keyspaces],
 } as const;

@@ -1,13 +1,14 @@
 /** Encodes a region's rows from a backup snapshot as row blocks: all of them, or the changes since a revision. */
 import { RowBlockWriter, firstWhere, intersection, isInRange, type Environment, type KeyRange } from "@rhea/common";
+import { rowPrefixes } from "@rhea/proto";
 import { SLICE_MS, nextTurn } from "../base/time-slices.js";
-import { DATA, INTENTS, KEYSPACES, SEQUENCES, TXN_RECORDS, namespaceRange } from "../format/keys.js";
+import { namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices, type KvRange, type KvSnapshot } from "../kv/engine.js";
 import type { KeyHistory } from "../key-tracking/changed-keys.js";
 
-/** In ascending order, because a full copy must be sorted by engine key. Backups leave out locks. */
-const NAMESPACES = [DATA, KEYSPACES, SEQUENCES, INTENTS, TXN_RECORDS] as const;
+/** In ascending order, because a full copy must be sorted by engine key. */
+const NAMESPACES = rowPrefixes("restored", "resolved");
 /** Just below a power of two, so that the last row seldom doubles the writer's buffer. */
 const BLOCK_BYTES = 1_000_000;
 const SLICE_ROWS = 1_024;

@@ -3,25 +3,18 @@
  * no region id, so a split moves no data. Store-local keys use big-endian ids.
  */
 import type { KeyRange } from "@rhea/common";
+import { ROW_KINDS } from "@rhea/proto";
 
 /** The store's own records. */
 const LOCAL = "L";
-/** Users' values. */
-export const DATA = "d";
-export const LOCKS = "k";
-export const SEQUENCES = "s";
-/** The rows of etcd keyspaces, each under the start of its region's range. No user's command reaches them. */
-export const KEYSPACES = "e";
-/** The locks and pending writes of cross-region transactions. */
-export const INTENTS = "t";
-/** The records of committed transactions that still have intents, each under its primary key. */
-export const TXN_RECORDS = "x";
-/**
- * The namespaces that hold a region's replicated state by user key. Replica digests hash them in this order. Snapshots
- * and backups contain the prefixes, and snapshots reserve "S" and "W" for other rows. Backups list their namespaces
- * separately, in `backup/read-blocks.ts`.
- */
-export const USER_NAMESPACES = [DATA, KEYSPACES, LOCKS, SEQUENCES, INTENTS, TXN_RECORDS] as const;
+export const DATA = ROW_KINDS.values.prefix;
+export const LOCKS = ROW_KINDS.locks.prefix;
+export const SEQUENCES = ROW_KINDS.sequences.prefix;
+export const KEYSPACES = ROW_KINDS.keyspaces.prefix;
+export const INTENTS = ROW_KINDS.intents.prefix;
+export const TXN_RECORDS = ROW_KINDS.txnRecords.prefix;
+/** The namespaces that hold a region's replicated state by user key. */
+export const USER_NAMESPACES = Object.values(ROW_KINDS).map(({ prefix }) => prefix);
 
 const REGION = `${LOCAL}r`;
 const APPLY_STATE = `${LOCAL}a`;

@@ -3,7 +3,7 @@
  * corruption. It skips rows that await deletion, and verifies only the checksum of some local records.
  */
 import { overlaps, type Disk, type KeyRange } from "@rhea/common";
-import { TxnIntent, TxnRecord } from "@rhea/proto";
+import { TxnIntent, TxnRecord, type RowPrefix } from "@rhea/proto";
 import { readChunks } from "../changelog/change-log.js";
 import { readFeatureLevel } from "../base/feature-level.js";
 import { decodeChangeLog } from "../format/changes.js";
@@ -55,14 +55,14 @@ interface Claim extends KeyRange {
 const STORE = { kind: "store" } as const;
 const STRAY = { kind: "stray" } as const;
 const ALL = { start: "", end: "" } as const;
-const ROW_NAMES = {
-  [keys.DATA]: "value",
-  [keys.KEYSPACES]: "keyspace's row",
-  [keys.LOCKS]: "lock",
-  [keys.SEQUENCES]: "sequence",
-  t: "transaction intent",
-  x: "transaction record",
-} as const;
+const ROWS: Record<RowPrefix, { name: string; decode: ((value: Buffer) => unknown) | undefined }> = {
+  [keys.DATA]: { name: "value", decode: undefined },
+  [keys.KEYSPACES]: { name: "keyspace's row", decode: undefined },
+  [keys.LOCKS]: { name: "lock", decode: decodeLock },
+  [keys.SEQUENCES]: { name: "sequence", decode: decodeSequence },
+  [keys.INTENTS]: { name: "transaction intent", decode: (value) => TxnIntent.decode(value) },
+  [keys.TXN_RECORDS]: { name: "transaction record", decode: (value) => TxnRecord.decode(value) },
+};
 
 /**
  * Checks everything. Throws VERSION_UNSUPPORTED where a newer build has written the data, because an unknown format
@@ -147,7 +147,7 @@ function assignGaps(gaps: readonly KeyRange[], claims: readonly Claim[]): Claim[
 async function checkRows({ kv, findings, checked }: Check, { start, end, subject }: Claim): Promise<void> {
   if (subject === undefined) return;
   for (const namespace of keys.USER_NAMESPACES) {
-    const name = ROW_NAMES[namespace];
+    const { name } = ROWS[namespace];
     await findings.scan(subject, kv, keys.namespaceRange(namespace, start, end), (row) => {
       checked.rows++;
       if (subject.kind === "stray") findings.add(subject, `a ${name} belongs to no region`, row.key.slice(1));
@@ -156,13 +156,10 @@ async function checkRows({ kv, findings, checked }: Check, { start, end, subject
   }
 }
 
-function isValid(namespace: string, { key, value }: KvEntry): boolean {
+function isValid(namespace: RowPrefix, { key, value }: KvEntry): boolean {
   try {
     const inner = decodeEnvelope(key, value);
-    if (namespace === keys.LOCKS) decodeLock(inner);
-    if (namespace === keys.SEQUENCES) decodeSequence(inner);
-    if (namespace === keys.INTENTS) TxnIntent.decode(inner);
-    if (namespace === keys.TXN_RECORDS) TxnRecord.decode(inner);
+    ROWS[namespace].decode?.(inner);
     return true;
   } catch {
     return false; // an unknown version is damage too: the feature level says that no newer build has written here

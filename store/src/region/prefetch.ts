@@ -4,25 +4,16 @@
  * reject, because some callers do not handle that.
  */
 import { prefixedLatin1 } from "@rhea/common";
-import { ReadKind, type Command, type Read } from "@rhea/proto";
-import { DATA, LOCKS, SEQUENCES } from "../format/keys.js";
+import type { Command, Read } from "@rhea/proto";
 import { ruleOf } from "./commands/table.js";
+import { readRuleOf } from "./read-rules.js";
 import type { RegionView, StoreView } from "./view.js";
 
-const POINT_READS: Partial<Record<ReadKind, string>> = {
-  [ReadKind.READ_GET]: DATA,
-  [ReadKind.READ_CONTAINS_KEY]: DATA,
-  [ReadKind.READ_TTL]: DATA,
-  [ReadKind.READ_LOCK]: LOCKS,
-  [ReadKind.READ_WATCH_LOCK]: LOCKS,
-  [ReadKind.READ_LATEST_SEQUENCE]: SEQUENCES,
-};
-
-export function prefetchForRead({ overlay }: StoreView, { kind, key, keys }: Read): Promise<void> | undefined {
-  const namespace = POINT_READS[kind];
-  if (namespace !== undefined) return overlay.prefetch([prefixedLatin1(namespace, key)], "normal");
-  if (kind !== ReadKind.READ_MULTI_GET) return undefined;
-  return overlay.prefetch(keys.map((one) => prefixedLatin1(DATA, one)).sort(), "normal");
+export function prefetchForRead({ overlay }: StoreView, read: Read): Promise<void> | undefined {
+  const rule = readRuleOf(read);
+  if (rule?.keys === "key") return overlay.prefetch([prefixedLatin1(rule.rows, read.key)], "normal");
+  if (rule?.keys !== "keys") return undefined;
+  return overlay.prefetch(read.keys.map((key) => prefixedLatin1(rule.rows, key)).sort(), "normal");
 }
 
 /** `otherKeys` are engine keys that applying the commands reads too. */

@@ -2,9 +2,10 @@
  * Applies a split: parent and children change in one engine batch, which is durable before a child's first log record.
  */
 import { RheaError, toLatin1 } from "@rhea/common";
-import { CommandResult, MAX_SPLIT_CHILDREN, type Command } from "@rhea/proto";
+import { CommandResult, MAX_SPLIT_CHILDREN, type Command, type RowPrefix } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
+import { DATA, INTENTS, KEYSPACES, LOCKS, SEQUENCES, TXN_RECORDS } from "../format/keys.js";
 import { whyUnsplittable } from "./keyspace/unsplittable.js";
 import { Region, type StoredRegion } from "./region.js";
 import type { PendingCommand } from "./reply-sink.js";
@@ -19,6 +20,15 @@ export const FIRST_INDEX = 5;
 export const FIRST_TERM = 5;
 /** The log stores ids in 48 bits. */
 const MAX_ID = 2 ** 48 - 1;
+/** A row goes to the part that has its key. Rows that also concern other keys must be divided first. */
+const DIVIDE_ROWS: Record<RowPrefix, typeof copyRangeIntents | undefined> = {
+  [DATA]: undefined,
+  [KEYSPACES]: undefined,
+  [LOCKS]: undefined,
+  [SEQUENCES]: undefined,
+  [INTENTS]: copyRangeIntents,
+  [TXN_RECORDS]: undefined,
+};
 
 /** Applies the split at its place of the log; the epoch has been checked. Sets the applied index itself. */
 export async function applySplit(
@@ -35,7 +45,7 @@ export async function applySplit(
   }
   const { context } = parent;
   const splitKeys = parts.children.map(({ start }) => start);
-  copyRangeIntents(parent, splitKeys);
+  for (const divide of Object.values(DIVIDE_ROWS)) divide?.(parent, splitKeys);
   parent.watchWaits.wakeAll();
   parent.setDescriptor(parts.parent);
   const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);

@@ -68,6 +68,7 @@ export const EXECUTE_RULE = {
   level: PROCEDURES_LEVEL,
   from: "client",
   keys: "entries",
+  conflicts: "values",
   grows: true,
   viewedBytes: PROCEDURE_LIMITS.valueBytes,
   check,

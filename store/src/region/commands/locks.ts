@@ -64,7 +64,7 @@ function check({ kind, key, lock }: Command): void {
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `a lock command has ${problem}`);
 }
 
-function ruleFor(outcome: Outcome, grows: boolean) {
+function ruleFor(outcome: Outcome, grows: boolean, conflicts: "lock" | "none") {
   const decide = (view: View, command: Command, context: ApplyContext): Decision => {
     if (command.lock === null || findProblem(command.kind, command.lock) !== undefined) return NOT_APPLIED;
     const key = lockKey(command);
@@ -75,7 +75,7 @@ function ruleFor(outcome: Outcome, grows: boolean) {
     if (next !== "refused") return applied([{ key, value: encodeLock(next), expiresAt: next.endsAt }]);
     return { result: { applied: false, lockOwner: held && ownerOf(held, context.timestamp) }, changes: [] };
   };
-  return { level: LOCKS_LEVEL, from: "client", keys: "key", grows, check, readSet, decide } as const;
+  return { level: LOCKS_LEVEL, from: "client", keys: "key", conflicts, grows, check, readSet, decide } as const;
 }
 
 function breakLock(view: View, command: Command, { timestamp }: ApplyContext): Decision {
@@ -92,6 +92,7 @@ export const BREAK_LOCK_RULE = {
   level: LOCK_INSPECTION_LEVEL,
   from: "admin",
   keys: "key",
+  conflicts: "lock",
   grows: false,
   check: ({ key }: Command) => checkKey(key),
   readSet,
@@ -100,7 +101,7 @@ export const BREAK_LOCK_RULE = {
 
 /** The rules for an acquirer's commands in `table.ts`. */
 export const LOCK_RULES = {
-  [CommandKind.CMD_LOCK]: ruleFor(take, true),
-  [CommandKind.CMD_KEEP_LEASE]: ruleFor(renew, true),
-  [CommandKind.CMD_UNLOCK]: ruleFor(release, false),
+  [CommandKind.CMD_LOCK]: ruleFor(take, true, "lock"),
+  [CommandKind.CMD_KEEP_LEASE]: ruleFor(renew, true, "none"),
+  [CommandKind.CMD_UNLOCK]: ruleFor(release, false, "lock"),
 };

@@ -37,6 +37,7 @@ export const RENEW_RULE = {
   level: RENEW_LEVEL,
   from: "client",
   keys: "key",
+  conflicts: "ttl",
   grows: true,
   ttl: "extends",
   copies: true,

@@ -58,6 +58,11 @@ export interface CommandRule {
    * against them.
    */
   readonly keys: "key" | "entries" | "range" | "none";
+  /**
+   * What it changes under `keys`, which decides the transactions that it waits for: the values, a value's TTL, a lock's
+   * owner, or nothing that they guard. `prepare` and `commit` are their own steps. A change needs a feature level.
+   */
+  readonly conflicts: "values" | "ttl" | "lock" | "prepare" | "commit" | "none";
   /** Whether it can make the store larger: a full disk refuses it. */
   readonly grows: boolean;
   /**
@@ -72,8 +77,8 @@ export interface CommandRule {
   /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
   readonly check: (command: Command) => void;
   /**
-   * The engine keys that `decide` reads. They count against the entry's read limit (`entry-view.ts`), which decides the
-   * commands that take effect, so changing them needs a feature level.
+   * The engine keys that `decide` reads, which are prefetched. They count against the entry's read limit
+   * (`entry-view.ts`), which decides the commands that take effect, so changing them needs a feature level.
    */
   readonly readSet: (command: Command) => readonly string[];
   /** `decide` reads its keys in order, and stops after this many bytes. Default: the size of its raft entry. */
@@ -102,15 +107,17 @@ function refuseKind({ kind }: Command): never {
   throw new RheaError("VERSION_UNSUPPORTED", `command kind ${kind} is not known to this store; upgrade it`);
 }
 
-const WRITES = { level: BASE_LEVEL, from: "client", grows: true } as const;
+const WRITES = { level: BASE_LEVEL, from: "client", conflicts: "values", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
-const DELETES = { level: BASE_LEVEL, from: "client", grows: false, readSet: nothing } as const;
-const OWN = { from: "store", keys: "none", grows: false, readSet: nothing, decide: "unbatched" } as const;
+const DELETES = { ...WRITES, grows: false, readSet: nothing } as const;
+const KEYLESS = { keys: "none", conflicts: "none", grows: false, readSet: nothing } as const;
+const OWN = { ...KEYLESS, from: "store", decide: "unbatched" } as const;
 const MERGES = { ...OWN, level: MERGE_LEVEL, check: nothing } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
 const RESERVED: CommandRule = {
   ...WRITES,
   from: "nobody",
+  conflicts: "none",
   keys: "key",
   check: refuseKind,
   readSet: nothing,
@@ -201,6 +208,7 @@ const RULES = {
   },
   [CommandKind.CMD_GET_SEQUENCE]: {
     ...WRITES,
+    conflicts: "none",
     keys: "key",
     check: ({ key, step }) => {
       checkKey(key);
@@ -231,6 +239,7 @@ const RULES = {
   },
   [CommandKind.CMD_RESET_SEQUENCE]: {
     ...DELETES,
+    conflicts: "none",
     keys: "key",
     check: ({ key }) => checkKey(key),
     // Without a row, the sequence would restart at the floor.
@@ -243,7 +252,7 @@ const RULES = {
   ...RAISE_RULES,
   [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
   [CommandKind.CMD_TRANSACTION]: TRANSACTION_RULE,
-  [CommandKind.CMD_NOOP]: { ...DELETES, keys: "none", check: nothing, decide: () => applied([]) },
+  [CommandKind.CMD_NOOP]: { ...WRITES, ...KEYLESS, check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
     ...OWN,
     level: BASE_LEVEL,

@@ -3,13 +3,24 @@
  * the later one would expire leases early, and the earlier one would revive expired rows, so each source row keeps its
  * remaining TTL.
  */
+import type { RowPrefix } from "@rhea/proto";
 import { createYielder } from "../../base/time-slices.js";
-import { LOCKS, rowRanges } from "../../format/keys.js";
+import { DATA, INTENTS, KEYSPACES, LOCKS, SEQUENCES, TXN_RECORDS, rowRanges } from "../../format/keys.js";
 import { decodeLock, encodeLock } from "../../format/lock-record.js";
 import { encodeEnvelope, expiryGroupOf, expiryOf, revisionOf, valueIn } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
 import { expiringRows } from "../expiry/expiring-rows.js";
 import type { Region } from "../region.js";
+
+/** Rewrites the values that hold their own expiry. Other values join the target unchanged. */
+const WITH_EXPIRY: Record<RowPrefix, ((value: Buffer, endsAt: number) => Uint8Array) | undefined> = {
+  [DATA]: undefined,
+  [KEYSPACES]: undefined,
+  [LOCKS]: (value, endsAt) => encodeLock({ ...decodeLock(value), endsAt }),
+  [SEQUENCES]: undefined,
+  [INTENTS]: undefined,
+  [TXN_RECORDS]: undefined,
+};
 
 /** Returns the rows that have a TTL, with their expiry moved by `shiftMs`. Throws CORRUPTION and SNAPSHOT_EXPIRED. */
 export async function shiftedRows(region: Region, shiftMs: number): Promise<KvEntry[]> {
@@ -34,6 +45,6 @@ function shift({ key, value: envelope }: KvEntry, shiftMs: number): KvEntry[] {
   if (expiryOf(envelope) === Infinity) return [];
   const stored = valueIn(envelope);
   const endsAt = Math.max(1, expiryOf(envelope) + shiftMs);
-  const value = key.startsWith(LOCKS) ? encodeLock({ ...decodeLock(stored), endsAt }) : stored;
+  const value = WITH_EXPIRY[key[0] as RowPrefix]?.(stored, endsAt) ?? stored;
   return [{ key, value: encodeEnvelope(key, value, revisionOf(envelope), endsAt, expiryGroupOf(envelope)) }];
 }

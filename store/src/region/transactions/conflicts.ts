@@ -7,13 +7,13 @@
  * what the attempt has read: it blocks writes, and blocks reads only if they could see the value expire.
  */
 import { isInRange, toLatin1, overlaps, type KeyRange } from "@rhea/common";
-import { CommandKind, ReadKind, TxnFailure, TxnShareKind, TxnStepKind, isRangeCheck } from "@rhea/proto";
+import { ReadKind, TxnFailure, TxnShareKind, TxnStepKind, isRangeCheck } from "@rhea/proto";
 import type { Command, Read, TxnShare } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
 import type { KvEngine } from "../../kv/engine.js";
-import { LOCK_RULES } from "../commands/locks.js";
 import { ruleOf } from "../commands/table.js";
+import { readRuleOf } from "../read-rules.js";
 import type { IntentIndex, RangeIntent } from "./intent-index.js";
 import { MAX_SHARES } from "./intent-row.js";
 import { isLockCheck, isWrite, listsItsWrites, localEntries } from "./operations.js";
@@ -69,40 +69,34 @@ function ofEntries(command: Command): Access {
 }
 
 export function commandAccess(command: Command): Access {
-  const { kind, txn } = command;
-  if (txn?.kind === TxnStepKind.TXN_PREPARE) return { ...ofEntries(command), preparing: txn.id };
-  if (txn?.kind === TxnStepKind.TXN_COMMIT && txn.failure === TxnFailure.TXN_NO_FAILURE)
-    return { ...ofEntries(command), recordKey: toLatin1(txn.primaryKey) };
-  if (kind === CommandKind.CMD_LOCK || kind === CommandKind.CMD_UNLOCK || kind === CommandKind.CMD_BREAK_LOCK)
-    return { ...NOTHING, changedLock: toLatin1(command.key) };
-  if (kind === CommandKind.CMD_RENEW) return { ...ofKeys([command.key]), renewedKey: toLatin1(command.key) };
-  const { from, keys } = ruleOf(command);
-  const isOnSequence = kind === CommandKind.CMD_GET_SEQUENCE || kind === CommandKind.CMD_RESET_SEQUENCE;
-  if (from !== "client" || keys === "none" || isOnSequence || kind in LOCK_RULES) return NOTHING;
-  if (keys === "range") return ofRange(command);
-  return keys === "key" ? ofKeys([command.key]) : ofEntries(command);
+  const { key, txn } = command;
+  const { conflicts, keys } = ruleOf(command);
+  switch (conflicts) {
+    case "values":
+      if (keys === "range") return ofRange(command);
+      return keys === "key" ? ofKeys([key]) : ofEntries(command);
+    case "ttl":
+      return { ...ofKeys([key]), renewedKey: toLatin1(key) };
+    case "lock":
+      return { ...NOTHING, changedLock: toLatin1(key) };
+    case "prepare":
+      return { ...ofEntries(command), preparing: txn?.id ?? "" };
+    case "commit":
+      if (txn?.failure !== TxnFailure.TXN_NO_FAILURE) return NOTHING;
+      return { ...ofEntries(command), recordKey: toLatin1(txn.primaryKey) };
+    case "none":
+      return NOTHING;
+  }
 }
 
 export const readAccess = (read: Read): Access => ({ ...keysOfRead(read), isRead: true });
 
 function keysOfRead(read: Read): Access {
-  if (read.stale) return NOTHING;
-  switch (read.kind) {
-    case ReadKind.READ_GET:
-    case ReadKind.READ_CONTAINS_KEY:
-    case ReadKind.READ_TTL:
-      return ofKeys([read.key]);
-    case ReadKind.READ_MULTI_GET:
-      return ofKeys(read.keys);
-    case ReadKind.READ_SCAN:
-    case ReadKind.READ_REVERSE_SCAN:
-      return ofRange(read);
-    case ReadKind.READ_CHANGES:
-      // A watch that starts now must not report a transaction that has already been acknowledged.
-      return read.changes?.from ? NOTHING : ofRange(read);
-    default:
-      return NOTHING;
-  }
+  const rule = readRuleOf(read);
+  if (read.stale || rule?.rows !== DATA) return NOTHING;
+  // Only a watch that starts now waits: it must not report a transaction that has already been acknowledged.
+  if (read.kind === ReadKind.READ_CHANGES && read.changes?.from) return NOTHING;
+  return rule.keys === "range" ? ofRange(read) : ofKeys(rule.keys === "key" ? [read.key] : read.keys);
 }
 
 const touches = ({ keys, range }: Access, key: string): boolean =>

@@ -195,12 +195,13 @@ const SHARED = {
   grows: false,
   viewedBytes: TRANSACTION_LIMITS.requestBytes + TRANSACTION_LIMITS.resultBytes,
 } as const;
-const STEP = { ...SHARED, from: "store", check: stepOf } as const;
+const STEP = { ...SHARED, from: "store", conflicts: "none", check: stepOf } as const;
 const RECORD_STEP = { ...STEP, readSet: (command: Command) => [recordKey(command)] } as const;
 
 export const TRANSACTION_RULE = {
   ...SHARED,
   from: "client",
+  conflicts: "values",
   blindly: "deletes",
   check: checkTransaction,
   readSet: ({ entries }: Command) => readKeys(entries),
@@ -210,11 +211,13 @@ export const TRANSACTION_RULE = {
 export const STEP_RULES = {
   [TxnStepKind.TXN_PREPARE]: {
     ...STEP,
+    conflicts: "prepare",
     readSet: ({ entries }: Command) => [...readKeys(entries), ...entries.map(intentKey)],
     decide: prepare,
   },
   [TxnStepKind.TXN_COMMIT]: {
     ...STEP,
+    conflicts: "commit",
     blindly: "deletes",
     readSet: (command: Command) => readKeys(localEntries(command, operationsOf(command))),
     decide: commit,

@@ -106,6 +106,7 @@ export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
+export { STANDBY_GATE } from "./standby.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";

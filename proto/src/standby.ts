@@ -1,0 +1,5 @@
+/**
+ * The name under which PD's restore gate is closed while a cluster is not the primary (docs/internals/standby.md). No
+ * restore point has this id. PD persists it.
+ */
+export const STANDBY_GATE = "standby";

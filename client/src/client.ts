@@ -16,6 +16,7 @@ import { createRaiseCalls, type RaiseCalls } from "./calls/raise.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";
 import { createSequenceCalls, type SequenceCalls } from "./calls/sequences.js";
 import { createSingleKeyCalls, type SingleKeyCalls } from "./calls/single-key.js";
+import { StandbyCalls, registerStandbyCalls } from "./calls/standby.js";
 import type { ClientEnvironment } from "./environment.js";
 import { KnownCluster } from "./known-cluster.js";
 import type { RenewCalls } from "./locks/keep-alive.js";
@@ -178,6 +179,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
       locks.close();
     },
   };
+  registerStandbyCalls(client, new StandbyCalls(ctx, pd));
   return withChecks(client, DATA_CALLS);
 }
 

@@ -7,7 +7,7 @@ export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, Ro
 export { Keyspaces } from "./keyspaces.js";
 export type { Replica } from "./replica/replica.js";
 export { leastRevisionOf } from "./state/keyspace-state.js";
-export { ROW } from "./state/rows.js";
+export { ROW, ROW_OVERHEAD } from "./state/rows.js";
 export type { LiveMemory } from "./memory-pressure.js";
 export { SLAB_BYTES } from "./unpooled.js";
 export { parseKeyspaceRoutes, type KeyspaceRoutes } from "./routing/keyspace-routes.js";

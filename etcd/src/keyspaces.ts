@@ -47,7 +47,7 @@ import { ServiceCall, type ServiceMethod } from "./local-services/service-call.j
 import type { Identity } from "./state/client-access.js";
 import { describe } from "./state/manage.js";
 import { hasExpired, unlessExpired } from "./state/tokens.js";
-import { ERRORS } from "./status.js";
+import { ERRORS, type EtcdError } from "./status.js";
 
 const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
 const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyUrl: "", dialedUrl: "" };
@@ -247,12 +247,12 @@ export class Keyspaces implements Authenticator, RoutingContext {
     // The call may have entered before the restore began, or at a store that has not learned of it.
     if (call.caller === null || !this.#isRestoring)
       return serveLocally(this.#replicas.get(call.keyspace), call, this.#pressure);
-    call.end(outcomeOf(ERRORS.restoring));
+    call.end(outcomeOf(this.#whyClosed));
     return NOOP_LISTENER;
   }
 
   createDefault(): Promise<void> {
-    return this.#isRestoring ? Promise.reject(ERRORS.restoring) : this.#management.createDefault();
+    return this.#isRestoring ? Promise.reject(this.#whyClosed) : this.#management.createDefault();
   }
 
   track(call: RoutedCall): void {
@@ -267,6 +267,10 @@ export class Keyspaces implements Authenticator, RoutingContext {
 
   get #isRestoring(): boolean {
     return this.host.isRestoring?.() === true;
+  }
+
+  get #whyClosed(): EtcdError {
+    return this.host.isFenced?.() === true ? ERRORS.fenced : ERRORS.restoring;
   }
 
   #countCalls(): Map<Tenant, number> {
@@ -344,7 +348,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
 
   #refusal(tenant: Tenant, path: string): Status | undefined {
     if (path === WATCH_PATH && (this.#drained !== undefined || this.#isClosed)) return ERRORS.stopped;
-    if (this.#isRestoring) return ERRORS.restoring;
+    if (this.#isRestoring) return this.#whyClosed;
     return this.#pressure.refuses(tenant, path) ? ERRORS.shed : undefined;
   }
 
@@ -449,7 +453,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
     this.#timer = this.host.scheduler.setTimer(TICK_MS, () => {
       const nowMs = this.host.clock.monotonicMs();
       this.#timer = undefined;
-      if (this.#isRestoring) for (const stream of this.#streams.keys()) stream.end(ERRORS.restoring);
+      if (this.#isRestoring) for (const stream of this.#streams.keys()) stream.end(this.#whyClosed);
       // Before the replicas expire leases: after a stall, timers fire before sockets are read.
       this.#reportRenewalDelays(nowMs, nowMs - dueMs);
       for (const call of this.#calls) call.tick(nowMs);

@@ -2,6 +2,7 @@
  * The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the
  * letter. Stores of other versions compare some of ours too.
  */
+import { NOT_PRIMARY } from "@rhea/proto";
 import { UNTRUSTED_CA, type Status } from "./call.js";
 
 /** gRPC's codes. */
@@ -118,6 +119,7 @@ export const ERRORS = {
    */
   misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
   absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),
+  fenced: new EtcdError(CODE.unavailable, `rhea: ${NOT_PRIMARY}`),
   restoring: new EtcdError(CODE.unavailable, "rhea: the cluster is being restored; retry"),
   replacing: new EtcdError(
     CODE.unavailable,

@@ -85,6 +85,7 @@ export interface CutLeader {
   regionTimeMs: number;
   sequenceFloor: number;
   approximateBytes: number;
+  isMirror: boolean;
 }
 export interface CutLeaderInit {
   readonly region?: RegionInit | null | undefined;
@@ -97,6 +98,7 @@ export interface CutLeaderInit {
   readonly regionTimeMs?: number | undefined;
   readonly sequenceFloor?: number | undefined;
   readonly approximateBytes?: number | undefined;
+  readonly isMirror?: boolean | undefined;
 }
 export declare const CutLeader: MessageCodec<CutLeader, CutLeaderInit>;
 export interface CutMerge {
@@ -686,6 +688,8 @@ export declare const CommandKind: {
   readonly CMD_KEYSPACE: 45;
   readonly CMD_RAISE: 46;
   readonly CMD_RAISE_SEQUENCES: 47;
+  readonly CMD_FENCE: 49;
+  readonly CMD_MIRROR: 50;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -1072,6 +1076,34 @@ export interface RaiseInit {
   readonly keyspaceMargin?: number | undefined;
 }
 export declare const Raise: MessageCodec<Raise, RaiseInit>;
+export declare const FenceMode: { readonly FENCE_OPEN: 0; readonly FENCE_CLOSED: 1; readonly FENCE_MIRROR: 2 };
+export type FenceMode = (typeof FenceMode)[keyof typeof FenceMode];
+export interface Fence {
+  generation: number;
+  mode: FenceMode;
+  record: string | null;
+  expectedGeneration: number;
+  revision: number;
+}
+export interface FenceInit {
+  readonly generation?: number | undefined;
+  readonly mode?: FenceMode | undefined;
+  readonly record?: string | null | undefined;
+  readonly expectedGeneration?: number | undefined;
+  readonly revision?: number | undefined;
+}
+export declare const Fence: MessageCodec<Fence, FenceInit>;
+export interface Mirror {
+  generation: number;
+  revision: number;
+  block: Uint8Array;
+}
+export interface MirrorInit {
+  readonly generation?: number | undefined;
+  readonly revision?: number | undefined;
+  readonly block?: Uint8Array | undefined;
+}
+export declare const Mirror: MessageCodec<Mirror, MirrorInit>;
 export interface KeepChanges {
   forMs: number;
   withPrevious: boolean;
@@ -1176,6 +1208,8 @@ export declare const ReadKind: {
   readonly READ_CHANGES: 9;
   readonly READ_SCAN_SEQUENCES: 10;
   readonly READ_SNAPSHOT: 11;
+  readonly READ_FENCE: 22;
+  readonly READ_ROWS: 23;
 };
 export type ReadKind = (typeof ReadKind)[keyof typeof ReadKind];
 export declare const SnapshotStep: {
@@ -1305,6 +1339,7 @@ export interface Read {
   withFeatureLevel: boolean;
   withRevisions: boolean;
   snapshot: SnapshotRead | null;
+  rowKind: string;
   shortPages: boolean;
 }
 export interface ReadInit {
@@ -1322,6 +1357,7 @@ export interface ReadInit {
   readonly withFeatureLevel?: boolean | undefined;
   readonly withRevisions?: boolean | undefined;
   readonly snapshot?: SnapshotReadInit | null | undefined;
+  readonly rowKind?: string | undefined;
   readonly shortPages?: boolean | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
@@ -1777,8 +1813,12 @@ export interface SetRestoreRequestInit {
   readonly force?: boolean | undefined;
 }
 export declare const SetRestoreRequest: MessageCodec<SetRestoreRequest, SetRestoreRequestInit>;
-export interface SetRestoreResponse {}
-export interface SetRestoreResponseInit {}
+export interface SetRestoreResponse {
+  timestampsEndMs: number;
+}
+export interface SetRestoreResponseInit {
+  readonly timestampsEndMs?: number | undefined;
+}
 export declare const SetRestoreResponse: MessageCodec<SetRestoreResponse, SetRestoreResponseInit>;
 export interface PdLoss {
   since: number;

@@ -167,6 +167,7 @@ function readCutLeader(r) {
   let $regionTimeMs = 0;
   let $sequenceFloor = 0;
   let $approximateBytes = 0;
+  let $isMirror = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -180,12 +181,13 @@ function readCutLeader(r) {
       case 64: $regionTimeMs = r.uint64(); break;
       case 72: $sequenceFloor = r.uint64(); break;
       case 80: $approximateBytes = r.uint64(); break;
+      case 88: $isMirror = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { region: $region, term: $term, drained: $drained, unchanged: $unchanged, merge: $merge, revision: $revision, trackedFromRevision: $trackedFromRevision, regionTimeMs: $regionTimeMs, sequenceFloor: $sequenceFloor, approximateBytes: $approximateBytes };
+  return { region: $region, term: $term, drained: $drained, unchanged: $unchanged, merge: $merge, revision: $revision, trackedFromRevision: $trackedFromRevision, regionTimeMs: $regionTimeMs, sequenceFloor: $sequenceFloor, approximateBytes: $approximateBytes, isMirror: $isMirror };
 }
-function writeCutLeader({ region: $region, term: $term, drained: $drained, unchanged: $unchanged, merge: $merge, revision: $revision, trackedFromRevision: $trackedFromRevision, regionTimeMs: $regionTimeMs, sequenceFloor: $sequenceFloor, approximateBytes: $approximateBytes }, w = new Writer()) {
+function writeCutLeader({ region: $region, term: $term, drained: $drained, unchanged: $unchanged, merge: $merge, revision: $revision, trackedFromRevision: $trackedFromRevision, regionTimeMs: $regionTimeMs, sequenceFloor: $sequenceFloor, approximateBytes: $approximateBytes, isMirror: $isMirror }, w = new Writer()) {
   if ($region != null) writeRegion($region, w.uint32(10).fork()).ldelim();
   if ($term != null && $term !== 0) w.uint32(16).uint64($term);
   if ($drained != null && $drained !== false) w.uint32(24).bool($drained);
@@ -196,6 +198,7 @@ function writeCutLeader({ region: $region, term: $term, drained: $drained, uncha
   if ($regionTimeMs != null && $regionTimeMs !== 0) w.uint32(64).uint64($regionTimeMs);
   if ($sequenceFloor != null && $sequenceFloor !== 0) w.uint32(72).uint64($sequenceFloor);
   if ($approximateBytes != null && $approximateBytes !== 0) w.uint32(80).uint64($approximateBytes);
+  if ($isMirror != null && $isMirror !== false) w.uint32(88).bool($isMirror);
   return w;
 }
 export const CutLeader = { encode: writeCutLeader, decode: (bytes) => readCutLeader(readerOf(bytes)) };
@@ -1195,7 +1198,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -1897,6 +1900,60 @@ function writeRaise({ revision: $revision, sequenceFloor: $sequenceFloor, sequen
 }
 export const Raise = { encode: writeRaise, decode: (bytes) => readRaise(readerOf(bytes)) };
 
+export const FenceMode = {"FENCE_OPEN":0,"FENCE_CLOSED":1,"FENCE_MIRROR":2};
+
+function readFence(r) {
+  let $generation = 0;
+  let $mode = 0;
+  let $record = null;
+  let $expectedGeneration = 0;
+  let $revision = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $generation = r.uint64(); break;
+      case 16: $mode = r.int32(); break;
+      case 26: $record = r.stringVerify(); break;
+      case 32: $expectedGeneration = r.uint64(); break;
+      case 40: $revision = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { generation: $generation, mode: $mode, record: $record, expectedGeneration: $expectedGeneration, revision: $revision };
+}
+function writeFence({ generation: $generation, mode: $mode, record: $record, expectedGeneration: $expectedGeneration, revision: $revision }, w = new Writer()) {
+  if ($generation != null && $generation !== 0) w.uint32(8).uint64($generation);
+  if ($mode != null && $mode !== 0) w.uint32(16).int32($mode);
+  if ($record != null) w.uint32(26).string($record);
+  if ($expectedGeneration != null && $expectedGeneration !== 0) w.uint32(32).uint64($expectedGeneration);
+  if ($revision != null && $revision !== 0) w.uint32(40).uint64($revision);
+  return w;
+}
+export const Fence = { encode: writeFence, decode: (bytes) => readFence(readerOf(bytes)) };
+
+function readMirror(r) {
+  let $generation = 0;
+  let $revision = 0;
+  let $block = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $generation = r.uint64(); break;
+      case 16: $revision = r.uint64(); break;
+      case 26: $block = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { generation: $generation, revision: $revision, block: $block };
+}
+function writeMirror({ generation: $generation, revision: $revision, block: $block }, w = new Writer()) {
+  if ($generation != null && $generation !== 0) w.uint32(8).uint64($generation);
+  if ($revision != null && $revision !== 0) w.uint32(16).uint64($revision);
+  if ($block != null && $block.length > 0) w.uint32(26).bytes($block);
+  return w;
+}
+export const Mirror = { encode: writeMirror, decode: (bytes) => readMirror(readerOf(bytes)) };
+
 function readKeepChanges(r) {
   let $forMs = 0;
   let $withPrevious = false;
@@ -2074,7 +2131,7 @@ function writeKeyReservation({ transactionId: $transactionId, startedAt: $starte
 }
 export const KeyReservation = { encode: writeKeyReservation, decode: (bytes) => readKeyReservation(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_WATCH_LOCK":14,"READ_SCAN_LOCKS":15,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_WATCH_LOCK":14,"READ_SCAN_LOCKS":15,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11,"READ_FENCE":22,"READ_ROWS":23};
 
 export const SnapshotStep = {"SNAPSHOT_READ":0,"SNAPSHOT_STAMP":1,"SNAPSHOT_PIN":2,"SNAPSHOT_VALIDATE":3,"SNAPSHOT_READ_PINNED":4,"SNAPSHOT_CUT":5,"SNAPSHOT_RENEW":6,"SNAPSHOT_RELEASE":7};
 
@@ -2278,6 +2335,7 @@ function readRead(r) {
   let $snapshot = null;
   let $reservation = null;
   let $shortPages = false;
+  let $rowKind = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2296,12 +2354,13 @@ function readRead(r) {
       case 106: { const end = r.enter(); $snapshot = readSnapshotRead(r); r.leave(end); break; }
       case 162: { const end = r.enter(); $reservation = readKeyReservation(r); r.leave(end); break; }
       case 192: $shortPages = r.bool(); break;
+      case 202: $rowKind = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, reservation: $reservation, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, shortPages: $shortPages };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, reservation: $reservation, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, rowKind: $rowKind, shortPages: $shortPages };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, reservation: $reservation, shortPages: $shortPages }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, reservation: $reservation, shortPages: $shortPages, rowKind: $rowKind }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -2317,6 +2376,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($snapshot != null) writeSnapshotRead($snapshot, w.uint32(106).fork()).ldelim();
   if ($reservation != null) writeKeyReservation($reservation, w.uint32(162).fork()).ldelim();
   if ($shortPages != null && $shortPages !== false) w.uint32(192).bool($shortPages);
+  if ($rowKind != null && $rowKind !== "") w.uint32(202).string($rowKind);
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };
@@ -3208,15 +3268,18 @@ function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, f
 export const SetRestoreRequest = { encode: writeSetRestoreRequest, decode: (bytes) => readSetRestoreRequest(readerOf(bytes)) };
 
 function readSetRestoreResponse(r) {
+  let $timestampsEndMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
+      case 8: $timestampsEndMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return {  };
+  return { timestampsEndMs: $timestampsEndMs };
 }
-function writeSetRestoreResponse({  }, w = new Writer()) {
+function writeSetRestoreResponse({ timestampsEndMs: $timestampsEndMs }, w = new Writer()) {
+  if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(8).uint64($timestampsEndMs);
   return w;
 }
 export const SetRestoreResponse = { encode: writeSetRestoreResponse, decode: (bytes) => readSetRestoreResponse(readerOf(bytes)) };

@@ -102,6 +102,8 @@ export const REPAIRED_ENGINE_LEVEL = 10;
 export const EXPIRY_INDEX_LEVEL = 10;
 /** From this level on a large range deletion writes a tombstone. Older builds would serve the rows that it hides. */
 export const RANGE_TOMBSTONES_LEVEL = 10;
+/** From this level on regions can be fenced, and a cluster can be a standby. */
+export const STANDBY_LEVEL = 11;
 
 /** The message for a feature that the cluster cannot use yet. Pass the cluster's `activeLevel` if it is known. */
 export function needsLevel(feature: string, level: number, activeLevel?: number): string {

@@ -58,6 +58,7 @@ export {
   STEP_BATCHES_LEVEL,
   TRANSACTIONS_LEVEL,
   TRANSACTION_IDS_LEVEL,
+  STANDBY_LEVEL,
   TTL_CHECKS_LEVEL,
   TTL_LEVEL,
   VERIFY_LEVEL,
@@ -73,6 +74,7 @@ export {
   KEYSPACE_SETTINGS,
   keyspaceNameProblem,
   keyspaceAt,
+  keyspaceOfKey,
   keyspaceRange,
 } from "./keyspaces.js";
 export { MAX_REVOCATIONS, RevocationList } from "./revocations.js";
@@ -106,7 +108,7 @@ export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
-export { STANDBY_GATE } from "./standby.js";
+export { NOT_PRIMARY, STANDBY_GATE } from "./standby.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";

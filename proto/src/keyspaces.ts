@@ -47,3 +47,8 @@ export function keyspaceAt(start: string, end: string): string | undefined {
   const range = keyspaceRange(name);
   return NAME.test(name) && range.start === start && range.end === end ? name : undefined;
 }
+
+/** The name of the keyspace in whose range `key` is known to lie. */
+export function keyspaceOfKey(key: string): string {
+  return key.slice(PREFIX.length, key.indexOf("/", PREFIX.length));
+}

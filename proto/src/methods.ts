@@ -160,7 +160,10 @@ export const PdMethods = {
   AllocId: method("/rhea.Pd/AllocId", "unary", pb.AllocIdRequest, pb.AllocIdResponse, STORES),
   PutStore: method("/rhea.Pd/PutStore", "unary", pb.PutStoreRequest, pb.PutStoreResponse, STORES),
   Heartbeats: method("/rhea.Pd/Heartbeats", "stream", pb.StoreToPd, pb.PdToStore, STORES),
-  PlaceKeyspace: method("/rhea.Pd/PlaceKeyspace", "unary", pb.PlaceKeyspaceRequest, pb.PlaceKeyspaceResponse, STORES),
+  PlaceKeyspace: method("/rhea.Pd/PlaceKeyspace", "unary", pb.PlaceKeyspaceRequest, pb.PlaceKeyspaceResponse, [
+    ...STORES,
+    ...ADMINS,
+  ]),
   Timestamps: {
     ...method("/rhea.Pd/Timestamps", "stream", pb.TimestampsRequest, pb.TimestampsResponse, USERS),
     maxRequestBytes: 1 << 10,

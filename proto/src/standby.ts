@@ -3,3 +3,6 @@
  * restore point has this id. PD persists it.
  */
 export const STANDBY_GATE = "standby";
+
+/** What such a cluster tells its clients. */
+export const NOT_PRIMARY = "the cluster is a standby, or is switching over: use the primary";

@@ -5,6 +5,7 @@
 import { RheaError, type Clock, type Scheduler, errorFromWire } from "@rhea/common";
 import {
   Command,
+  CommandKind,
   CommandResult,
   LIMITS,
   maxKeysOf,
@@ -106,7 +107,8 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
 /** Encodes a command without adding an identity. Throws BATCH_TOO_LARGE. */
 export function setCommand(operation: Operation, init: CommandInit): void {
   const bytes = toBytes(Command, init);
-  if (bytes.length > LIMITS.commandBytes) {
+  // A mirrored row of an etcd keyspace may be larger.
+  if (bytes.length > LIMITS.commandBytes && init.kind !== CommandKind.CMD_MIRROR) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
       `${operation.name}: ${bytes.length} bytes in one command, ${LIMITS.commandBytes} (8 MiB) are allowed: send it in parts`,

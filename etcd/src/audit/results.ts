@@ -18,7 +18,7 @@ const DENIALS = textsOf(
 );
 /** A call that ends with one of these codes may have taken effect, unless its error is in `WITHOUT_EFFECT`. */
 const INTERRUPTED: readonly number[] = [CODE.cancelled, CODE.deadlineExceeded, CODE.internal, CODE.unavailable];
-const WITHOUT_EFFECT = textsOf(ERRORS.malformed, ERRORS.restoring, ERRORS.replacing, ERRORS.following);
+const WITHOUT_EFFECT = textsOf(ERRORS.malformed, ERRORS.restoring, ERRORS.fenced, ERRORS.replacing, ERRORS.following);
 /** Matches the calls that take no user name. For them, "user not found" refers to the caller. */
 const NAMES_NO_USER = /^(?!.*\/User(?!List|Add))/;
 const CODE_NAMES = new Map<number, string>(

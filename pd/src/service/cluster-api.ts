@@ -1,16 +1,19 @@
-/** Handlers of the PutStore, AllocId, Bootstrap and SetClusterConfig RPCs. */
+/** Handlers of the PutStore, AllocId, Bootstrap, SetRestore and SetClusterConfig RPCs. */
 import { RheaError, type Caller } from "@rhea/common";
 import {
+  STANDBY_GATE,
   weightProblem,
   type AllocIdRequest,
   type AllocIdResponseInit,
   type BootstrapRequest,
   type BootstrapResponseInit,
+  type ClusterConfigInit,
   type PutStoreRequest,
   type PutStoreResponseInit,
   type SetClusterConfigRequest,
   type SetClusterConfigResponseInit,
-  type ClusterConfigInit,
+  type SetRestoreRequest,
+  type SetRestoreResponseInit,
 } from "@rhea/proto";
 import {
   identityFromProto,
@@ -107,6 +110,17 @@ function requireFirstRegion(region: RegionDescriptor, { cluster, ids }: Coordina
   if (cluster.stores.get(peer.storeId) === undefined) {
     throw new RheaError("NOT_FOUND", `Bootstrap: store ${peer.storeId} is not registered`);
   }
+}
+
+/** Closes or opens the restore gate. A primary that hands over learns where its successor's timestamps must begin. */
+export async function setRestore(
+  { restoreGate, timestamps }: Coordinator,
+  request: SetRestoreRequest,
+  wallMs: number,
+): Promise<SetRestoreResponseInit> {
+  await restoreGate.change(request, wallMs);
+  if (request.end || request.backup !== STANDBY_GATE) return {};
+  return { timestampsEndMs: (await timestamps.take(1)).physicalMs + 1 };
 }
 
 /** Changes settings of the cluster; answers with all that are in force. */

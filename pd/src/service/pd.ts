@@ -23,7 +23,7 @@ import type { HeartbeatHandler } from "../pipeline/index.js";
 import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
 import { reinitializeStore } from "./reinitialize.js";
-import { allocId, bootstrap, putStore, setClusterConfig, configFor } from "./cluster-api.js";
+import { allocId, bootstrap, configFor, putStore, setClusterConfig, setRestore } from "./cluster-api.js";
 import { guardCluster, requireCluster, type RequestWithHeader } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";
 import type { Guest } from "./guest.js";
@@ -227,9 +227,7 @@ class PdMember implements Pd {
     server.unary(m.Bootstrap, (request) =>
       this.#handle(request, (pd) => bootstrap(pd, request, clock.wallMs(), pd.clusterId === clusterId && awaitRestore)),
     );
-    server.unary(m.SetRestore, (request) =>
-      this.#handle(request, (pd) => pd.restoreGate.change(request, clock.wallMs()).then(() => ({}))),
-    );
+    server.unary(m.SetRestore, (request) => this.#handle(request, (pd) => setRestore(pd, request, clock.wallMs())));
     server.unary(m.RaiseTimestamps, (request) => this.#handle(request, (pd) => raiseTimestamps(pd, request)));
     server.unary(m.AllocId, (request) => this.#handle(request, (pd) => allocId(pd, request)));
     server.unary(m.PutStore, (request) =>

@@ -1,6 +1,12 @@
 /** Handlers of the timestamp oracle's RPCs. */
 import { RheaError } from "@rhea/common";
-import { TIMESTAMP_LIMITS, type RaiseTimestampsRequest, type RaiseTimestampsResponseInit } from "@rhea/proto";
+import {
+  NOT_PRIMARY,
+  STANDBY_GATE,
+  TIMESTAMP_LIMITS,
+  type RaiseTimestampsRequest,
+  type RaiseTimestampsResponseInit,
+} from "@rhea/proto";
 import type { TimestampRange } from "../timestamps/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { requireBootstrapped } from "./regions-api.js";
@@ -14,6 +20,7 @@ const STORE_WAIT_MS = 5_000;
  */
 export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => boolean): Promise<TimestampRange> {
   requireBootstrapped(pd);
+  if (pd.restoreGate.state.restore?.backup === STANDBY_GATE) throw new RheaError("SERVER_BUSY", NOT_PRIMARY);
   if (pd.restoreGate.state.restore !== null)
     throw new RheaError(
       "SERVER_BUSY",

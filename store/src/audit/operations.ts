@@ -33,6 +33,8 @@ export const COMMANDS: Readonly<Record<keyof typeof CommandKind, "always" | "if 
   CMD_TRANSACTION: "always",
   CMD_RAISE: "always",
   CMD_RAISE_SEQUENCES: "always",
+  CMD_FENCE: "always",
+  CMD_MIRROR: "always",
   CMD_KEEP_LEASE: "if denied",
   CMD_RENEW: "if denied",
   CMD_NONE: "if denied",
@@ -78,6 +80,8 @@ export const READS: Readonly<Record<keyof typeof ReadKind, (read: Read) => Audit
   READ_REVERSE_SCAN: range,
   READ_SCAN_SEQUENCES: range,
   READ_SCAN_LOCKS: range,
+  READ_FENCE: oneKey,
+  READ_ROWS: range,
   READ_CHANGES: range,
   READ_SNAPSHOT: partsOfCut,
 };

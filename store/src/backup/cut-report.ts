@@ -6,7 +6,7 @@
  * a quorum of voters reports no higher term. Call these functions synchronously with pinning the engine snapshot, so
  * that the report describes that snapshot.
  */
-import type { CutLeaderInit, CutReplicaInit } from "@rhea/proto";
+import { FenceMode, type CutLeaderInit, type CutReplicaInit } from "@rhea/proto";
 import type { RaftHost } from "@rhea/raft";
 import { descriptorToProto } from "../format/descriptor.js";
 import type { Region } from "../region/region.js";
@@ -41,5 +41,6 @@ export function reportLeader(region: Region, hold: WritePause): CutLeaderInit {
     regionTimeMs: region.expiries.earliest === undefined ? 0 : hold.regionTimeMs(region),
     sequenceFloor: region.sequenceFloor,
     approximateBytes: region.size.bytes,
+    isMirror: region.fence?.mode === FenceMode.FENCE_MIRROR,
   };
 }

@@ -197,7 +197,8 @@ export class BackgroundTasks {
       Promise.all([this.sizeChecker.tick(), this.space.check()]).catch(this.#warnUnmeasured);
       expireSessions(regions, this.#parts.limits.sessionMs, env.clock.wallMs());
       this.merges.tick(regions);
-      this.transactions.resolver.tick(regions);
+      const unfenced = regions.filter(({ isFenced }) => !isFenced);
+      this.transactions.resolver.tick(unfenced);
       this.#indexBuilder.tick(regions);
       this.#sweeper.tick(regions);
       this.tombstones.tick();

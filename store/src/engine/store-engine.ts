@@ -106,6 +106,7 @@ export class StoreEngineCore implements StoreEngine {
     this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#table.ranges, this.admission, {
       diskTimes: parts.counters,
+      isFenced: () => this.isFenced,
       isRestoring: () => this.restoreGate.isClosed,
       featureLevel: () => this.featureLevel,
       slowCause: () => this.slowCause,
@@ -123,6 +124,12 @@ export class StoreEngineCore implements StoreEngine {
   get host(): RaftHost {
     if (this.#host === undefined) throw new RheaError("SHUTTING_DOWN", "the engine has no raft host yet");
     return this.#host;
+  }
+
+  /** Whether the cluster is not the primary, judged by one region. It only chooses the message for a closed gate. */
+  get isFenced(): boolean {
+    const [region] = this.#table.regions.values();
+    return region?.isFenced ?? false;
   }
 
   get featureLevel(): number {

@@ -58,7 +58,7 @@ export class Sweeper {
       if (!region.isLeader) this.#cursors.delete(region);
       if (nextEnd === Infinity || !region.isLeader) continue;
       const [now, timestamp] = [region.time.now(), region.time.timestamp];
-      if (earliest <= now) due.push({ region, overdueMs: now - earliest });
+      if (earliest <= now && !region.isFenced) due.push({ region, overdueMs: now - earliest });
       const shareMs = UNRECORDED_TIME.share * Math.min(nextEnd - timestamp, nowMs - this.#startedMs);
       const overdueMs = now - timestamp - Math.min(Math.max(shareMs, UNRECORDED_TIME.leastMs), UNRECORDED_TIME.mostMs);
       if (overdueMs >= 0) behind.push({ region, overdueMs });

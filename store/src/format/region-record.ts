@@ -3,6 +3,7 @@
  * written with every batch).
  */
 import { RheaError, crc32, type KeyRange } from "@rhea/common";
+import type { FenceMode } from "@rhea/proto";
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "./descriptor.js";
 import type { MergeState } from "./merge-state.js";
@@ -31,6 +32,15 @@ export interface RegionRecord {
   readonly recording?: Recording | undefined;
   /** The merge state, if a merge is in progress. The field name is part of the stored format. */
   readonly bond?: MergeState | undefined;
+  /** Absent in a cluster that has never had or been a standby. */
+  readonly fence?: RegionFence | undefined;
+}
+
+/** See `Fence` in kv.proto. */
+export interface RegionFence {
+  readonly generation: number;
+  readonly mode: FenceMode;
+  readonly record?: string | undefined;
 }
 
 /** For how long a region records its changes, in region time. */

@@ -29,7 +29,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
     options: StoreEngineOptions,
     ranges: RangeIndex<Region>,
     admission: AdmissionController,
-    cluster: Pick<Host, "isRestoring" | "featureLevel" | "diskTimes" | "slowCause">,
+    cluster: Pick<Host, "isRestoring" | "isFenced" | "featureLevel" | "diskTimes" | "slowCause">,
   ) {
     const onCallEnded = this.calls.count.bind(this.calls);
     this.all = new Keyspaces({ ...hostOf(options, ranges), ...cluster, onCallEnded }, admission);
@@ -39,7 +39,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
   reconcile(region: Region): void {
     const { start, end } = region.descriptor;
     const isHealthy = region.state === "live" && region.unfinished !== "snapshot" && region.fault === undefined;
-    const name = isHealthy && !this.#isClosed ? keyspaceAt(start, end) : undefined;
+    const name = isHealthy && !region.isFenced && !this.#isClosed ? keyspaceAt(start, end) : undefined;
     if (this.#hosted.get(region)?.name === name) return;
     this.forget(region);
     if (name === undefined) return;
@@ -117,7 +117,7 @@ function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Omit<H
    */
   const otherAt = (name: string): Region | undefined => {
     const region = ranges.find(keyspaceRange(name).start);
-    if (region?.isLeader !== true || region.isFrozen) return undefined;
+    if (region?.isLeader !== true || region.isFrozen || region.isFenced) return undefined;
     return keyspaceAt(region.descriptor.start, region.descriptor.end) === name ? undefined : region;
   };
   /** Proves absence. ReadIndex confirms that this store still leads the other region and has applied its splits. */

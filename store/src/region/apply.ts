@@ -32,14 +32,15 @@ import { APPLIED, type Change, type Decision, type ScannedRanges } from "./comma
 import {
   decide,
   isKeyspaceCommand,
+  needsOwnEntry,
+  passesFence,
   requireDecidable,
   ruleOf,
-  needsOwnEntry,
   type StandaloneKind,
 } from "./commands/table.js";
 import { deleteRange } from "./delete-range.js";
 import { EntryView } from "./entry-view.js";
-import { epochError, frozenError, keyError, mergingError } from "./epoch-errors.js";
+import { epochError, fencedError, frozenError, keyError, mergingError } from "./epoch-errors.js";
 import { prefetchForApply } from "./prefetch.js";
 import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
 import { prepareRaise } from "./raise.js";
@@ -47,6 +48,8 @@ import type { Region } from "./region.js";
 import { responseToDuplicate } from "./duplicates.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import { applySplit } from "./split.js";
+import { prepareFence } from "./standby/fence.js";
+import { prepareMirror } from "./standby/mirror.js";
 import { writeRevision, type Row } from "./write-revision.js";
 import { applyQuarantine, applyVerify } from "./verify/apply-verify.js";
 import { deferOrReject, unlockedRows } from "./transactions/apply-guards.js";
@@ -134,6 +137,11 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   if (!region.isFrozen) region.time.advance(timestamp, proposed !== undefined);
   else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK) {
     proposed?.fail(frozenError(region));
+    region.advance(entry.index, entry.term);
+    return;
+  }
+  if (region.isFenced && !entryCommands.every(({ command }) => passesFence(command))) {
+    proposed?.fail(fencedError());
     region.advance(entry.index, entry.term);
     return;
   }
@@ -466,19 +474,27 @@ const STANDALONE_HANDLERS: Record<StandaloneKind, StandaloneHandler> = {
   },
   [CommandKind.CMD_RAISE]: async (region, entry, entryCommand) =>
     applyPrepared(region, entry, entryCommand, await prepareRaise(region, entryCommand.command)),
+  [CommandKind.CMD_FENCE]: async (region, entry, entryCommand) =>
+    applyPrepared(region, entry, entryCommand, await prepareFence(region, entryCommand.command)),
+  [CommandKind.CMD_MIRROR]: async (region, entry, entryCommand) =>
+    applyPrepared(region, entry, entryCommand, await prepareMirror(region, entryCommand.command)),
 };
 
 function applyPrepared(
   region: Region,
   entry: CommittedEntry,
   entryCommand: EntryCommand,
-  takeEffect: () => void,
+  takeEffect: RheaError | (() => void),
 ): void {
   if (region.state === "destroyed") {
     abandon([entry], 0, gone(region));
     return;
   }
-  takeEffect();
-  finish(region, entryCommand, APPLIED);
+  const { pending } = entryCommand;
+  if (takeEffect instanceof RheaError) pending?.sink.error(pending.id, takeEffect);
+  else {
+    takeEffect();
+    finish(region, entryCommand, APPLIED);
+  }
   region.advance(entry.index, entry.term);
 }

@@ -3,6 +3,7 @@
  * route cache.
  */
 import { RheaError, fromLatin1, type RegionDetail } from "@rhea/common";
+import { NOT_PRIMARY } from "@rhea/proto";
 import { descriptorToProto, type Epoch } from "../format/descriptor.js";
 import type { MergeState } from "../format/merge-state.js";
 import { partnerOf } from "./merge/rules.js";
@@ -44,6 +45,11 @@ export function frozenError({ regionId }: RegionView): RheaError {
   return new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId} is being merged into its neighbour; retry`, {
     details: { regionId },
   });
+}
+
+/** Clients retry it, because the switchover may be cancelled. */
+export function fencedError(): RheaError {
+  return new RheaError("SERVER_BUSY", NOT_PRIMARY, { details: { retryAfterMs: 250 } });
 }
 
 /** The refusal of a split, a change of members or another merge. */

@@ -12,7 +12,13 @@ import {
   sessionRange,
 } from "../format/keys.js";
 import type { MergeState } from "../format/merge-state.js";
-import { decodeApplyState, decodeRegionRecord, type ApplyState, type Recording } from "../format/region-record.js";
+import {
+  decodeApplyState,
+  decodeRegionRecord,
+  type ApplyState,
+  type Recording,
+  type RegionFence,
+} from "../format/region-record.js";
 import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
 
 /** Rows asked of the engine at a time. */
@@ -25,6 +31,7 @@ export interface ReplicatedState {
   readonly applied: ApplyState;
   /** The merge state, under its stored name. */
   readonly bond?: MergeState | undefined;
+  readonly fence?: RegionFence | undefined;
   /** Where its sessions lie in the engine. */
   readonly sessions: KvRange;
   /** The location of the changelog. Replicas truncate it independently, so it is not compared. */
@@ -64,11 +71,11 @@ export async function pinState({ context, regionId }: PinnedRegion): Promise<Pin
     if (record === undefined || state === undefined) {
       throw new InvariantError(`region ${regionId}: no records in the engine after a flush`);
     }
-    const { descriptor, confState, recording, bond } = decodeRegionRecord(record);
+    const { descriptor, confState, recording, bond, fence } = decodeRegionRecord(record);
     const applied = decodeApplyState(state);
     // Nothing was awaited, so both snapshots show the same state.
     const snapshot = context.kv.snapshot([LOCAL_RANGE, ...rowRanges(descriptor)]);
-    return { descriptor, confState, recording, bond, applied, sessions: sessionRange(regionId), snapshot };
+    return { descriptor, confState, recording, bond, fence, applied, sessions: sessionRange(regionId), snapshot };
   } finally {
     void records.close();
   }

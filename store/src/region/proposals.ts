@@ -6,8 +6,8 @@ import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
 import { isRenewal, isSmallRenewal } from "./commands/renew.js";
-import { checkCommand, isKeyspaceCommand, levelOf, needsSpace, needsOwnEntry } from "./commands/table.js";
-import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
+import { checkCommand, isKeyspaceCommand, levelOf, needsOwnEntry, needsSpace, passesFence } from "./commands/table.js";
+import { epochError, fencedError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
 import { checkIssuedAt } from "./duplicates.js";
 import { prefetchForApply } from "./prefetch.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
@@ -254,6 +254,7 @@ export class ProposalQueue implements BatchTask {
     }
     if (!region.isLeader) return notLeaderError(region);
     if (region.isFrozen && command.kind !== CommandKind.CMD_MERGE_ROLLBACK) return frozenError(region);
+    if (region.isFenced && !passesFence(command)) return fencedError();
     const { featureLevel } = region.context;
     const level = levelOf(command);
     if (level > featureLevel) {

@@ -3,7 +3,7 @@
  * (docs/internals/counters.md).
  */
 import { yieldBeforeLongStep } from "@rhea/common";
-import type { Command } from "@rhea/proto";
+import { FenceMode, type Command } from "@rhea/proto";
 import { SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
 import { raisedKeyspaceRecord } from "./keyspace/raised-record.js";
@@ -38,6 +38,9 @@ export async function prepareRaise(region: Region, command: Command): Promise<()
   return () => {
     const { keyspaces } = region.context;
     region.changes.discard();
+    // A forced recovery ends with a raise. This tells a standby's agent that the rows are no longer those it wrote.
+    if (region.fence?.mode === FenceMode.FENCE_MIRROR)
+      region.setFence({ ...region.fence, mode: FenceMode.FENCE_CLOSED });
     // Reloading the keyspace also ends its open watches, whose clients may have seen lost events.
     if (record !== undefined) keyspaces.forget(region);
     writeRevision(region, rows);

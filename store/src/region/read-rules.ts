@@ -20,6 +20,8 @@ const RULES: Record<ReadKind, ReadRule> = {
   [ReadKind.READ_RESERVE]: undefined,
   [ReadKind.READ_RESERVED_KEYS]: undefined,
   [ReadKind.READ_SNAPSHOT]: undefined,
+  [ReadKind.READ_FENCE]: undefined,
+  [ReadKind.READ_ROWS]: undefined,
   [ReadKind.READ_NONE]: undefined,
 };
 

@@ -4,6 +4,7 @@
  */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { ReadKind, SNAPSHOTS_LEVEL, type ReadResultInit } from "@rhea/proto";
+import { readFence, readStoredRows } from "./standby/reads.js";
 import { readChanges } from "./watch/watch-read.js";
 import { ExpiryFilter } from "./expiry/expiry-filter.js";
 import type { BatchTask } from "./batcher.js";
@@ -11,7 +12,7 @@ import { DATA, SEQUENCES } from "../format/keys.js";
 import { multiGet, readValue, scan } from "./read-rows.js";
 import { readWithStamp } from "./snapshot-reads/stamped-read.js";
 import { decodeSequence } from "./commands/decision.js";
-import { epochError, frozenError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
+import { epochError, fencedError, frozenError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
 import { readLock, requireLockInspection, watchLock } from "./lock-read.js";
 import { prefetchForRead } from "./prefetch.js";
@@ -97,6 +98,7 @@ function serve(region: RegionView, pending: PendingRead, isPrefetched = false): 
     read.kind === ReadKind.READ_SCAN ||
     read.kind === ReadKind.READ_REVERSE_SCAN ||
     read.kind === ReadKind.READ_SCAN_LOCKS ||
+    read.kind === ReadKind.READ_ROWS ||
     read.kind === ReadKind.READ_SCAN_SEQUENCES;
   const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET || read.kind === ReadKind.READ_CHANGES;
   const run = (): Promise<void> | undefined => {
@@ -212,6 +214,9 @@ function executeRead(
   if (epoch !== undefined && epoch.version !== region.descriptor.epoch.version) {
     throw epochError(region, epoch, [toLatin1(read.key)]);
   }
+  if (read.kind === ReadKind.READ_FENCE) return readFence(region);
+  if (read.kind === ReadKind.READ_ROWS) return readStoredRows(region, read);
+  if (region.isFenced) throw fencedError();
   if (!region.intents.isEmpty && waitsForIntents(region, pending)) return undefined;
   if (read.snapshot !== null && region.context.featureLevel >= SNAPSHOTS_LEVEL)
     return readWithStamp(region, pending, read.snapshot, expiryFilter);

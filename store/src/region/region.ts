@@ -3,7 +3,7 @@
  * queues, and persists its metadata atomically with its writes.
  */
 import { InvariantError, type RheaError, type KeyRange } from "@rhea/common";
-import { CommandKind, SIZE_SAMPLE_LEVEL, type Command } from "@rhea/proto";
+import { CommandKind, FenceMode, SIZE_SAMPLE_LEVEL, type Command } from "@rhea/proto";
 import type { CommittedEntry, ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import { ChangedKeys } from "../key-tracking/changed-keys.js";
 import type { TrackingBudget } from "../key-tracking/tracking-budget.js";
@@ -19,7 +19,7 @@ import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import type { MergeState } from "../format/merge-state.js";
-import { encodeApplyState, encodeRegionRecord } from "../format/region-record.js";
+import { encodeApplyState, encodeRegionRecord, type RegionFence } from "../format/region-record.js";
 import type { ApplyState, RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { KeySample } from "../overlay/key-sample.js";
@@ -180,6 +180,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly #clockAdvance: SharedProposal;
   #descriptor: RegionDescriptor;
   #mergeState: MergeState | undefined;
+  #fence: RegionFence | undefined;
   #isListed: boolean;
   #confState: ConfState;
   #appliedIndex: number;
@@ -197,6 +198,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.peerId = record.peerId;
     this.#descriptor = record.descriptor;
     this.#mergeState = record.bond;
+    this.#fence = record.fence;
     this.#isListed = lists(record.descriptor, this.peerId);
     this.#confState = record.confState;
     this.#logStarted = record.logStarted;
@@ -238,6 +240,16 @@ export class Region implements RegionView, OverlayParticipant {
   /** Whether it is the source of a merge, and serves nothing. */
   get isFrozen(): boolean {
     return this.#mergeState?.state === "frozen";
+  }
+
+  /** Replicated. Replaced on a change, never mutated. */
+  get fence(): RegionFence | undefined {
+    return this.#fence;
+  }
+
+  /** Whether its cluster is not the primary, so that it serves no client. */
+  get isFenced(): boolean {
+    return this.#fence !== undefined && this.#fence.mode !== FenceMode.FENCE_OPEN;
   }
 
   get appliedIndex(): number {
@@ -333,6 +345,12 @@ export class Region implements RegionView, OverlayParticipant {
     this.markRecordDirty();
   }
 
+  /** Stored with the next batch. */
+  setFence(fence: RegionFence | undefined): void {
+    this.#fence = fence;
+    this.markRecordDirty();
+  }
+
   /** Stores the region's record with the next batch. */
   markRecordDirty(): void {
     this.#isRecordDirty = true;
@@ -348,6 +366,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.changes = new RegionChanges(this, record.recording);
     this.#descriptor = record.descriptor;
     this.#mergeState = record.bond;
+    this.#fence = record.fence;
     this.#isListed = lists(record.descriptor, this.peerId);
     this.#confState = record.confState;
     this.#logStarted = record.logStarted;
@@ -395,6 +414,7 @@ export class Region implements RegionView, OverlayParticipant {
       halfDeletedAt: this.unfinished === "deletion" ? this.#appliedIndex : undefined,
       recording: this.changes.stored(),
       bond: this.#mergeState,
+      fence: this.#fence,
     };
   }
 

@@ -10,7 +10,7 @@ import type { ConfState } from "@rhea/raft";
 import type { SentChanges } from "../changelog/snapshot-changes.js";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeState } from "../format/merge-state.js";
-import { encodeJsonRecord, decodeJsonRecord, type ApplyState } from "../format/region-record.js";
+import { decodeJsonRecord, encodeJsonRecord, type ApplyState, type RegionFence } from "../format/region-record.js";
 
 /** File names in a snapshot transfer. */
 export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
@@ -31,6 +31,7 @@ export interface SnapshotManifest {
   readonly isHalfDeleted?: boolean | undefined;
   /** The merge state, under its stored name. */
   readonly bond?: MergeState | undefined;
+  readonly fence?: RegionFence | undefined;
   /** Absent: the region records none. */
   readonly changes?: SentChanges | undefined;
   /** Frames in `data`, its bytes, and the CRC over all of them. */

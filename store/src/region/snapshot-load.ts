@@ -106,6 +106,7 @@ async function install(
       halfDeletedAt: manifest.isHalfDeleted === true ? applied.index : undefined,
       recording: changes?.recording,
       bond: manifest.bond,
+      fence: manifest.fence,
     };
     retainSplitOffRanges(region, manifest.descriptor);
     indexer.finish();

@@ -72,7 +72,16 @@ export async function writeSnapshot(
   const data = await writeFile(disk, `${directory}/${SNAPSHOT_FILES.data}`, (file) =>
     writeRows(env, rowsOf(snapshot, state, changes?.rows), file, spend),
   );
-  const manifest = { descriptor, confState, applied, isHalfDeleted, bond: state.bond, changes: changes?.sent, ...data };
+  const manifest = {
+    descriptor,
+    confState,
+    applied,
+    isHalfDeleted,
+    bond: state.bond,
+    fence: state.fence,
+    changes: changes?.sent,
+    ...data,
+  };
   await writeFile(disk, `${directory}/${SNAPSHOT_FILES.manifest}`, (file) => file.write(0, [encodeManifest(manifest)]));
   await disk.syncDir(directory);
 }

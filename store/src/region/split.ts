@@ -78,6 +78,7 @@ function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undef
       logStarted: false,
       awaitingSnapshot: false,
       recording: parent.changes.forChild(descriptor.regionId),
+      fence: parent.fence && { generation: parent.fence.generation, mode: parent.fence.mode },
     },
     applied: { ...parent.applyState(), index: FIRST_INDEX, term: FIRST_TERM },
     sessions: parent.sessions.copy(),

@@ -4,6 +4,7 @@
  */
 import type { RheaError, KeyRange } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
+import type { RegionFence } from "../format/region-record.js";
 import type { RegionChanges } from "./watch/region-changes.js";
 import type { WatchWaits } from "./watch/watch-waits.js";
 import type { RegionState, StoreEnvironment, StoreLimits } from "../base/api.js";
@@ -64,6 +65,8 @@ export interface RegionView extends RangeHolder {
   readonly hasLeft: boolean;
   readonly isIncomplete: boolean;
   readonly isFrozen: boolean;
+  readonly fence: RegionFence | undefined;
+  readonly isFenced: boolean;
   readonly isLeader: boolean;
   readonly isCatchingUp: boolean;
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;

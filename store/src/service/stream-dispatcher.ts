@@ -8,6 +8,7 @@ import { CommandKind, type Read, type RequestPart } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { FlushQueue } from "../base/flush-queue.js";
 import { isRenewal } from "../region/commands/renew.js";
+import { fencedError } from "../region/epoch-errors.js";
 import { DEADLINE_PASSED } from "../region/reads.js";
 import type { Region } from "../region/region.js";
 import type { ReplySink } from "../region/reply-sink.js";
@@ -120,6 +121,7 @@ export class StreamDispatcher {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
     if (engine.restoreGate.isClosed && !this.isRestoreClient) {
+      if (engine.isFenced) return fencedError();
       const why =
         "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later";
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });

@@ -21,6 +21,7 @@ import type { RangeIndex } from "../base/range-index.js";
 import type { Epoch } from "../format/descriptor.js";
 import { keyOutOfRange, owns } from "../region/commands/command-range.js";
 import { inKeyOrder } from "../region/commands/decision.js";
+import { fencedError } from "../region/epoch-errors.js";
 import type { Region } from "../region/region.js";
 import { responseToDuplicate } from "../region/duplicates.js";
 import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
@@ -52,6 +53,7 @@ export class TransactionCoordinator {
   readonly resolver: IntentResolver;
   /** Includes the incarnation, because intents outlive a restart, and an attempt must never reuse the ID of another. */
   readonly #idPrefix: string;
+  readonly #clusterId: number;
   /** Invariant: an attempt's commit is proposed only while its id is in here. */
   readonly #undecided = new Set<string>();
   readonly #running = new RunningCommands();
@@ -61,6 +63,7 @@ export class TransactionCoordinator {
 
   constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, level: ActiveFeatureLevel) {
     this.#idPrefix = `${options.storeId}.${options.incarnation}`;
+    this.#clusterId = options.clusterId;
     this.#queue = new AttemptQueue(options.env.scheduler);
     this.#window = new AttemptWindow(options.env);
     this.router = new StepRouter(options, ranges, this.#undecided, level);
@@ -113,7 +116,9 @@ export class TransactionCoordinator {
   async #run(region: Region, pending: PendingCommand, queued: QueuedAttempt, failedEntry?: number): Promise<void> {
     // The commit is valid only in this term and epoch. Afterwards another leader may report the attempt as aborted.
     const [term, { epoch, start, end }] = [region.node?.term ?? 0, region.descriptor];
-    const id = `${this.#idPrefix}.${term}.${++this.#started}`;
+    const { fence } = region;
+    // A former standby may still hold intents of another cluster's attempts.
+    const id = `${this.#idPrefix}.${term}.${++this.#started}${fence === undefined ? "" : `.${this.#clusterId}`}`;
     const attempt = { id, primaryKey: recordKeyOf(pending.command, id, { start, end }), urgent: queued.mustWait };
     const sharesReads = listsItsWrites(pending.command) && region.context.featureLevel >= VERSIONS_LEVEL;
     const startKey = fromLatin1(start);
@@ -122,10 +127,12 @@ export class TransactionCoordinator {
     const prepare = { ...attempt, sharesReads, kind: TxnStepKind.TXN_PREPARE };
     let outcome: Outcome = "no record";
     this.#undecided.add(attempt.id);
-    const prepared: TxnStepInit | RheaError =
+    let prepared: TxnStepInit | RheaError =
       failedEntry === undefined
         ? await preparation.run((entries) => this.router.inOrder(prepare, entries)).catch(prepareFailure)
         : { failure: TxnFailure.TXN_CHECK_FAILED, failedEntry };
+    // Another cluster may have been the primary meanwhile, and aborted the attempt.
+    if (region.fence !== fence) prepared = fencedError();
     if (prepared instanceof RheaError) pending.sink.error(pending.id, prepared);
     else {
       if (prepared.failure !== undefined) queued.leave(prepared.failedEntry ?? undefined);

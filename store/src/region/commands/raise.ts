@@ -55,6 +55,7 @@ export const RAISE_RULES = {
     from: "admin",
     keys: "range",
     conflicts: "none",
+    passesFence: true,
     grows: false,
     check: checkRaise,
     readSet: (): string[] => [],

@@ -46,6 +46,7 @@ import { RENEW_RULE } from "./renew.js";
 import { CROSS_REGION_KINDS, isPut, readsTtl, usesRevision } from "../transactions/operations.js";
 import { checksRanges } from "../transactions/range-checks.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
+import { STANDBY_RULES } from "./standby.js";
 
 /** What a kind of command means. */
 export interface CommandRule {
@@ -63,6 +64,8 @@ export interface CommandRule {
    * owner, or nothing that they guard. `prepare` and `commit` are their own steps. A change needs a feature level.
    */
   readonly conflicts: "values" | "ttl" | "lock" | "prepare" | "commit" | "none";
+  /** Set if a fenced region takes it. A change needs a feature level. */
+  readonly passesFence?: true;
   /** Whether it can make the store larger: a full disk refuses it. */
   readonly grows: boolean;
   /**
@@ -112,7 +115,8 @@ const PUTS = { ...WRITES, ttl: "clears" } as const;
 const DELETES = { ...WRITES, grows: false, readSet: nothing } as const;
 const KEYLESS = { keys: "none", conflicts: "none", grows: false, readSet: nothing } as const;
 const OWN = { ...KEYLESS, from: "store", decide: "unbatched" } as const;
-const MERGES = { ...OWN, level: MERGE_LEVEL, check: nothing } as const;
+const UPKEEP = { ...OWN, passesFence: true } as const;
+const MERGES = { ...UPKEEP, level: MERGE_LEVEL, check: nothing } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
 const RESERVED: CommandRule = {
   ...WRITES,
@@ -250,20 +254,21 @@ const RULES = {
   ...LOCK_RULES,
   [CommandKind.CMD_BREAK_LOCK]: BREAK_LOCK_RULE,
   ...RAISE_RULES,
+  ...STANDBY_RULES,
   [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
   [CommandKind.CMD_TRANSACTION]: TRANSACTION_RULE,
-  [CommandKind.CMD_NOOP]: { ...WRITES, ...KEYLESS, check: nothing, decide: () => applied([]) },
+  [CommandKind.CMD_NOOP]: { ...WRITES, ...KEYLESS, passesFence: true, check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
-    ...OWN,
+    ...UPKEEP,
     level: BASE_LEVEL,
     check: ({ split }) => {
       if (split === null) throw new RheaError("INVALID_ARGUMENT", "split without its parameters");
       for (const { splitKey } of [split, ...split.furtherChildren]) checkKey(splitKey);
     },
   },
-  [CommandKind.CMD_VERIFY]: { ...OWN, level: VERIFY_LEVEL, check: nothing },
-  [CommandKind.CMD_QUARANTINE]: { ...OWN, level: VERIFY_LEVEL, check: nothing },
-  [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSION_EXPIRY_LEVEL, check: nothing },
+  [CommandKind.CMD_VERIFY]: { ...UPKEEP, level: VERIFY_LEVEL, check: nothing },
+  [CommandKind.CMD_QUARANTINE]: { ...UPKEEP, level: VERIFY_LEVEL, check: nothing },
+  [CommandKind.CMD_EXPIRE_SESSIONS]: { ...UPKEEP, level: SESSION_EXPIRY_LEVEL, check: nothing },
   [CommandKind.CMD_SWEEP]: { ...OWN, level: TTL_LEVEL, check: nothing },
   [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, level: CHANGELOG_LEVEL, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
@@ -314,6 +319,8 @@ export function needsOwnEntry(command: Command): command is Command & { readonly
   return ruleOf(command).decide === "unbatched";
 }
 
+export const passesFence = (command: Command): boolean => ruleOf(command).passesFence === true;
+
 /** Such commands share an entry with no other kind. */
 export const isKeyspaceCommand = ({ kind }: Command): boolean => kind === CommandKind.CMD_KEYSPACE;
 
@@ -325,7 +332,7 @@ export function checkCommand(command: Command, bytes: number): void {
     return;
   }
   // An etcd keyspace enforces its own limit, which may be higher.
-  if (bytes > LIMITS.commandBytes && !isKeyspaceCommand(command)) {
+  if (bytes > LIMITS.commandBytes && !isKeyspaceCommand(command) && command.kind !== CommandKind.CMD_MIRROR) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
       `a command has ${bytes} bytes; at most ${LIMITS.commandBytes} are allowed: split the list`,

@@ -16,7 +16,7 @@
  *     T's log  release   T is free to split or merge again
  */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
-import { CommandKind, MergeAttempt as WireAttempt, type Command } from "@rhea/proto";
+import { CommandKind, FenceMode, MergeAttempt as WireAttempt, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied } from "../../format/command-result.js";
 import type { MergeAttempt } from "../../format/merge-state.js";
@@ -112,13 +112,15 @@ function applying(effect: Effect) {
 async function commit(region: Region, entry: CommittedEntry, entryCommand: EntryCommand): Promise<void> {
   const merge = attemptIn(entryCommand.command);
   const isOpen = isInAttempt(region.mergeState, merge, "reserved");
-  if (isOpen && region.descriptor.epoch.confVer === merge.target.epoch.confVer) {
+  // A promotion adds margins to each region once, and a merge with a neighbour that has them would skip one.
+  const isFenceClosed = region.fence?.mode === FenceMode.FENCE_CLOSED;
+  if (isOpen && !isFenceClosed && region.descriptor.epoch.confVer === merge.target.epoch.confVer) {
     await absorb(region, merge, entry);
     respond(region, entryCommand, undefined);
     return;
   }
   // Members that were reset by force need not be on the source's stores.
-  const why = refuse(region, merge, entry.index) ?? "its members were set by force";
+  const why = refuse(region, merge, entry.index) ?? (isFenceClosed ? "it is fenced" : "its members were set by force");
   region.advance(entry.index, entry.term);
   respond(region, entryCommand, why);
 }

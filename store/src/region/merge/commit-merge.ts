@@ -11,6 +11,7 @@ import { encodeJsonRecord } from "../../format/region-record.js";
 import type { KvEntry } from "../../kv/engine.js";
 import { totalOf } from "../../overlay/key-sample.js";
 import type { Region } from "../region.js";
+import { mergedFence } from "../standby/fence.js";
 import { IntentIndex } from "../transactions/intent-index.js";
 import { shiftedRows } from "./shift-expiry.js";
 import { isInAttempt, mergedDescriptor } from "./rules.js";
@@ -86,6 +87,7 @@ function takeState(target: Region, source: Region, shiftMs: number, rows: readon
     { range: source.descriptor, sessions: source.sessions, shiftMs },
     target.time.timestamp,
   );
+  target.setFence(mergedFence(target.fence, source.fence));
   target.setMergeState(undefined);
   target.setDescriptor(mergedDescriptor(descriptor, source.descriptor));
   size.reset(totalOf([size, source.size]), size.isSampled && source.size.isSampled);

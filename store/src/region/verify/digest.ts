@@ -124,6 +124,7 @@ function membersOf({ descriptor, confState, bond: mergeState }: ReplicatedState)
 
 const countersOf = ({
   applied: { index, term, revision, stamp: timestamp, sequenceFloor },
+  fence,
 }: ReplicatedState): unknown => [
   index,
   term,
@@ -131,6 +132,7 @@ const countersOf = ({
   timestamp,
   // Omitted when absent, so that older builds compute the same digest.
   ...(sequenceFloor === undefined ? [] : [sequenceFloor]),
+  ...(fence === undefined ? [] : [fence.generation, fence.mode, fence.record]),
 ];
 
 const hashText = (value: unknown): string => createHash("sha256").update(JSON.stringify(value)).digest("hex");

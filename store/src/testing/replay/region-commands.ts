@@ -1,5 +1,18 @@
 /** The native commands of a new fixture: every kind, with its usual refusals. */
-import { CommandKind as Kind, KeepChanges, MergeAttempt, Raise, RangeDigest, Sweep, toBytes } from "@rhea/proto";
+import { encodeRowBlock } from "@rhea/common";
+import {
+  CommandKind as Kind,
+  Fence,
+  FenceMode,
+  KeepChanges,
+  MergeAttempt,
+  Mirror,
+  Raise,
+  RangeDigest,
+  Sweep,
+  toBytes,
+  type FenceInit,
+} from "@rhea/proto";
 import { TxnFailure, TxnOp, TxnStepKind } from "@rhea/proto";
 import type { CommandInit, KeyValueInit, TxnStepInit } from "@rhea/proto";
 import { attemptToProto } from "../../format/merge-record.js";
@@ -161,6 +174,22 @@ async function maintenance(log: Recorder): Promise<void> {
   await log.log("expire sessions", { kind: Kind.CMD_EXPIRE_SESSIONS, step: ttlMs });
 }
 
+async function standby(log: Recorder): Promise<void> {
+  const fence = (init: FenceInit): CommandInit => ({ kind: Kind.CMD_FENCE, value: toBytes(Fence, init) });
+  const block = encodeRowBlock([
+    { kind: "put", key: "da", value: bytes("1"), expiresAtMs: ttlMs },
+    { kind: "delete", key: "dc" },
+  ]);
+  const mirror = { kind: Kind.CMD_MIRROR, value: toBytes(Mirror, { generation: 2, revision: 5_000, block }) };
+  await log.call("store the agent's record", fence({ generation: 1, record: "{}" }));
+  await log.call("fence", fence({ generation: 1, mode: FenceMode.FENCE_MIRROR }));
+  await log.call("put behind the fence", { kind: Kind.CMD_PUT, ...row("a", "2") });
+  await log.call("mirror", mirror);
+  await log.call("open the fence, outdated", fence({ generation: 1 }));
+  await log.call("open the fence", fence({ generation: 3 }));
+  await log.call("mirror, refused", mirror);
+}
+
 export async function recordRegionCommands(log: Recorder): Promise<void> {
-  for (const part of [values, counters, locks, transactions, splitAndMerge, maintenance]) await part(log);
+  for (const part of [values, counters, locks, transactions, splitAndMerge, maintenance, standby]) await part(log);
 }

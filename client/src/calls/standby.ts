@@ -1,0 +1,152 @@
+/** The calls with which a backup agent fences its cluster and mirrors rows into it (docs/internals/standby.md). */
+import {
+  EMPTY_BYTES,
+  RheaError,
+  decodeRowBlock,
+  encodeRowBlock,
+  fromLatin1,
+  intersection,
+  toLatin1,
+  type KeyRange,
+  type RowChange,
+} from "@rhea/common";
+import {
+  CommandKind,
+  Fence,
+  Mirror,
+  PdMethods,
+  ReadKind,
+  STANDBY_GATE,
+  keyspaceOfKey,
+  toBytes,
+  type FenceInit,
+  type KvResult,
+  type ReadInit,
+} from "@rhea/proto";
+import type { PdClient } from "../admin/pd-client.js";
+import type { CallOptions } from "../options.js";
+import type { Route } from "../routing/route.js";
+import type { Operation } from "../sending/operation.js";
+import { commandResult, readResult, send, type CallContext } from "./call-context.js";
+import { fanOut, type FanOutWork, type PartFailure, type Piece } from "./fan-out.js";
+
+/** A row by its engine key. `expiresAtMs` counts from now. */
+export type StoredRow = Exclude<RowChange, { kind: "deleteRange" }>;
+
+/** A call to PD waits for about a second. */
+const PLACEMENT_ATTEMPTS = 60;
+
+const clip = (_: KeyRange, start: string, end: string): KeyRange => ({ start, end });
+
+function throwFirst([failure]: readonly PartFailure<Piece>[]): void {
+  if (failure !== undefined) throw failure.error;
+}
+
+/** For administrators, from feature level 11. Keys are Latin-1. */
+export class StandbyCalls {
+  readonly #ctx: CallContext;
+  readonly #pd: PdClient;
+
+  constructor(ctx: CallContext, pd: PdClient) {
+    this.#ctx = ctx;
+    this.#pd = pd;
+  }
+
+  /** Closes PD's restore gate. Resolves to a Unix time above that of every timestamp which PD has issued. */
+  async closeGate(options: CallOptions): Promise<number> {
+    const request = { header: this.#pd.header, backup: STANDBY_GATE };
+    return (await this.#pd.call(PdMethods.SetRestore, request, this.#withTimeout(options))).timestampsEndMs;
+  }
+
+  /** The fences of the regions in a range, in any order. */
+  async fences(range: KeyRange, options: CallOptions): Promise<Fence[]> {
+    const fences: Fence[] = [];
+    const work: FanOutWork<KeyRange> = {
+      name: "fences",
+      clip,
+      read: ([part]) => ({ kind: ReadKind.READ_FENCE, key: fromLatin1(part?.start ?? "") }),
+      onResponse: (_, result) => void fences.push(Fence.decode(readResult(result).value ?? EMPTY_BYTES)),
+    };
+    throwFirst(await fanOut(this.#ctx, [range], work, options));
+    return fences;
+  }
+
+  /** After a failure, some regions may have the fence. Rejects with OPERATION_REFUSED for an outdated generation. */
+  async setFences(range: KeyRange, fence: FenceInit, options: CallOptions): Promise<void> {
+    const work: FanOutWork<KeyRange> = {
+      name: "setFences",
+      clip,
+      command: ([part]) => ({
+        kind: CommandKind.CMD_FENCE,
+        key: fromLatin1(part?.start ?? ""),
+        endKey: fromLatin1(part?.end ?? ""),
+        value: toBytes(Fence, fence),
+      }),
+      onResponse: (_, result) => void commandResult(result),
+    };
+    throwFirst(await fanOut(this.#ctx, [range], work, options));
+  }
+
+  /** Pages through the rows of one kind, in key order. */
+  async *rows(rowKind: string, range: KeyRange, options: CallOptions): AsyncGenerator<StoredRow[]> {
+    const readFor = ({ routeKey }: Operation, route: Route): ReadInit => ({
+      kind: ReadKind.READ_ROWS,
+      rowKind,
+      key: fromLatin1(routeKey),
+      endKey: fromLatin1(intersection(range, route).end),
+    });
+    const decode = (result: KvResult, { route }: Operation): { rows: StoredRow[]; next: string } => {
+      const { value, lastKey } = readResult(result);
+      const rows = [...decodeRowBlock(value ?? EMPTY_BYTES)].filter((row) => row.kind === "put");
+      return { rows, next: lastKey === null ? (route?.end ?? "") : `${toLatin1(lastKey)}\0` };
+    };
+    let routeKey = range.start;
+    do {
+      const { rows, next } = await send(this.#ctx, { name: "rows", routeKey, readFor, decode }, options);
+      yield rows;
+      routeKey = next;
+    } while (routeKey !== "" && (range.end === "" || routeKey < range.end));
+  }
+
+  /** Writes sorted rows of one kind, and has PD make the regions of the keyspaces among them. */
+  async mirror(rows: readonly StoredRow[], header: Omit<Mirror, "block">, options: CallOptions): Promise<void> {
+    let pieces = rows.map((row) => ({ start: row.key.slice(1), row }));
+    const work: FanOutWork<(typeof pieces)[number]> = {
+      name: "mirror",
+      command: (part) => ({
+        kind: CommandKind.CMD_MIRROR,
+        key: fromLatin1(part[0]?.start ?? ""),
+        endKey: fromLatin1(`${part.at(-1)?.start ?? ""}\0`),
+        value: toBytes(Mirror, { ...header, block: encodeRowBlock(part.map(({ row }) => row)) }),
+      }),
+      onResponse: (_, result) => void commandResult(result),
+    };
+    for (let attempt = 1; pieces.length > 0; attempt++) {
+      const failures = await fanOut(this.#ctx, pieces, work, options);
+      throwFirst(failures.filter(({ error }) => error.code !== "NOT_FOUND" || attempt === PLACEMENT_ATTEMPTS));
+      const unplaced = new Set(failures.flatMap((failure) => failure.pieces));
+      pieces = pieces.filter((piece) => unplaced.has(piece));
+      const place = (name: string) =>
+        this.#pd.call(PdMethods.PlaceKeyspace, { header: this.#pd.header, name }, this.#withTimeout(options));
+      await Promise.all([...new Set(pieces.map(({ start }) => keyspaceOfKey(start)))].map(place));
+    }
+  }
+
+  #withTimeout({ signal, timeoutMs = this.#ctx.options.timeoutMs }: CallOptions) {
+    return { signal, timeoutMs };
+  }
+}
+
+const byAdmin = new WeakMap<object, StandbyCalls>();
+
+/** They are no part of the client's own interface, because only the backup agent has a use for them. */
+export function registerStandbyCalls(client: { readonly admin: object }, calls: StandbyCalls): void {
+  byAdmin.set(client.admin, calls);
+}
+
+/** Throws INVALID_ARGUMENT for a client that this package has not made. */
+export function standbyCallsOf(client: { readonly admin: object }): StandbyCalls {
+  const calls = byAdmin.get(client.admin);
+  if (calls === undefined) throw new RheaError("INVALID_ARGUMENT", "a standby needs a client from createClient");
+  return calls;
+}

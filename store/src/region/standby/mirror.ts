@@ -1,0 +1,58 @@
+/** Applies CMD_MIRROR, which writes rows of the primary's archive into a standby's region. */
+import { RheaError } from "@rhea/common";
+import { ROW_OVERHEAD } from "@rhea/etcd";
+import { FenceMode, keyspaceAt, type Command, type Extent } from "@rhea/proto";
+import { KEYSPACES, LOCKS } from "../../format/keys.js";
+import { decodeLock, encodeLock } from "../../format/lock-record.js";
+import { encodeEnvelope, valueIn } from "../../format/value-envelope.js";
+import { decodeMirror, type MirroredRow } from "../commands/standby.js";
+import { whyUnsplittable } from "../keyspace/unsplittable.js";
+import type { Region } from "../region.js";
+import { writeRevision, type Row } from "../write-revision.js";
+import { supersededError } from "./fence.js";
+
+function encodeRow(row: MirroredRow, revision: number, nowMs: number): Row {
+  const { key } = row;
+  if (row.kind === "delete") return { key, envelope: undefined };
+  const endsAt = nowMs + row.expiresAtMs;
+  const value = key.startsWith(LOCKS) ? encodeLock({ ...decodeLock(row.value), endsAt }) : row.value;
+  return { key, envelope: encodeEnvelope(key, value, revision, endsAt) };
+}
+
+/** A loaded keyspace counts its own rows. PD needs the size of an unloaded one too. */
+async function keyspaceSizeAfter({ context, size }: Region, rows: readonly MirroredRow[]): Promise<Extent> {
+  await context.overlay.prefetch(
+    rows.map(({ key }) => key),
+    "high",
+  );
+  let { bytes, keys } = size;
+  for (const row of rows) {
+    const before = context.overlay.get(row.key);
+    const added = Number(row.kind === "put") - Number(before !== undefined);
+    bytes += added * ROW_OVERHEAD + (row.kind === "put" ? row.value.length : 0) - (before ? valueIn(before).length : 0);
+    keys += added;
+  }
+  return { bytes, keys: Math.max(1, keys) };
+}
+
+/** Changes nothing. Call the returned function synchronously with advancing the applied index. */
+export async function prepareMirror(region: Region, command: Command): Promise<RheaError | (() => void)> {
+  const { generation, revision, rows } = decodeMirror(command);
+  const { fence, regionId, descriptor, context } = region;
+  if (fence?.mode !== FenceMode.FENCE_MIRROR)
+    return new RheaError("OPERATION_REFUSED", `region ${regionId} is not fenced as a standby's`);
+  if (generation < fence.generation) return supersededError(region, generation);
+  const ofKeyspace = rows.filter(({ key }) => key.startsWith(KEYSPACES));
+  if (keyspaceAt(descriptor.start, descriptor.end) === undefined && ofKeyspace.some(({ kind }) => kind === "put"))
+    return new RheaError("NOT_FOUND", `region ${regionId} is no keyspace's: have PD place the keyspace first`);
+  const size = ofKeyspace.length === 0 ? undefined : await keyspaceSizeAfter(region, ofKeyspace);
+  return () => {
+    if (generation > fence.generation) region.setFence({ ...fence, generation });
+    region.revision = Math.max(region.revision, revision);
+    writeRevision(
+      region,
+      rows.map((row) => encodeRow(row, region.revision + 1, region.time.timestamp)),
+    );
+    if (size !== undefined && whyUnsplittable(descriptor, context.overlay) !== undefined) region.size.setExact(size);
+  };
+}

@@ -35,3 +35,5 @@ export type { RestoreDependencies, RestoreRequest, RestoreScope } from "./restor
 export { applyRestore, planRestore, recheckTarget, type RestorePlan } from "./restore/restore.js";
 export { memoryScratch } from "./restore/scratch.js";
 export { inspectTarget, isInUse, type RestoreTarget } from "./restore/target.js";
+export { SiteAgent, readStandbyStatus } from "./standby/site-agent.js";
+export type { StandbyStatus } from "./standby/status.js";

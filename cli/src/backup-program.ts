@@ -1,4 +1,6 @@
-/** The command line of `rheactl backup`. Its code is in `backup/`, and is loaded when a command runs. */
+/**
+ * The command line of `rheactl backup` and `standby`. Their code is in `backup/`, and is loaded when a command runs.
+ */
 import type { Command } from "commander";
 import { withRepositoryFlags } from "./backup/repository-flags.js";
 import { lazy, type Runner } from "./commands/context.js";
@@ -26,6 +28,10 @@ export function addBackupCommands(program: Command, run: Runner): void {
     .option("--full-verify-interval <time>", "how often to read back all that the newest point needs, default 7d")
     .option("--s3-sse <algorithm>", "ask for server-side encryption: AES256, aws:kms or aws:kms:dsse")
     .option("--s3-sse-kms-key-id <key>", "the KMS key for server-side encryption; --s3-sse then defaults to aws:kms")
+    .option("--standby", "follow the cluster that archives there; a primary first hands over to a standby without it")
+    .option("--source-cluster <id>", "whom a new standby follows, if unrelated clusters share the location")
+    .option("--failover-from-epoch <n>", "promote this standby without the primary of that epoch; may lose writes")
+    .option("--scratch-dir <dir>", "where a standby sorts increments; default: TMPDIR")
     .option("--status-listen <address>", "serve /healthz and /status on host:port")
     .action(run(lazy(async () => (await import("./backup/run.js")).runBackup)));
   backup
@@ -44,6 +50,10 @@ export function addBackupCommands(program: Command, run: Runner): void {
     .action(run(lazy(async () => (await import("./backup/verify.js")).verifyBackup)));
   addReadCommands(backup, run);
   for (const command of backup.commands) withRepositoryFlags(command);
+  program
+    .command("standby")
+    .description("show whether the cluster is the primary, and a standby's lag")
+    .action(run(lazy(async () => (await import("./backup/standby.js")).showStandby)));
 }
 
 function addReadCommands(backup: Command, run: Runner): void {

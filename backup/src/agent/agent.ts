@@ -6,9 +6,11 @@
 import { RheaError, type Environment } from "@rhea/common";
 import { BACKUP_PACKS_LEVEL } from "@rhea/proto";
 import { compactRepository } from "../repository/compaction.js";
-import { parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
+import type { Manifest } from "../repository/manifest.js";
+import { entryNamed, parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";
 import { applyRetention, type MaintenanceOptions } from "../repository/retention.js";
+import type { ArchiveHead } from "../repository/sites.js";
 import { cancellable, pause } from "./cancellation.js";
 import { ChainWriter, gapsError, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
@@ -57,9 +59,13 @@ export interface AgentOptions extends BackupOptions {
   readonly verifyIntervalMs?: number | undefined;
   /** How often all that the newest point needs is read back. Defaults to 7 days. */
   readonly fullVerifyIntervalMs?: number | undefined;
+  /** If so, an idle cluster gets a point in every round too, or its standby would seem to lag. */
+  readonly hasStandby?: (() => boolean) | undefined;
 }
 
 export class BackupAgent {
+  /** Undefined until this process has written a complete point for a standby. */
+  head: ArchiveHead | undefined;
   readonly #options: AgentOptions;
   readonly #failures: TaskFailures;
   readonly #metadataFailures: TaskFailures;
@@ -86,7 +92,8 @@ export class BackupAgent {
   #damage: { chain: string; count: number } | undefined;
   #completedRounds = 0;
   /** Rounds are chained on this promise, because a writer must not run two at once. It never rejects. */
-  #lastRound = Promise.resolve(true);
+  #lastRound: Promise<Manifest | undefined> = Promise.resolve(undefined);
+  #link: ArchiveHead["link"];
 
   constructor(options: AgentOptions) {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
@@ -118,12 +125,12 @@ export class BackupAgent {
     const { env, signal, intervalMs, readMetadata } = this.#options;
     const refreshMetadata = () =>
       this.#metadataFailures.attempt("reading settings from PD", async () => {
-        this.#metadata = await readMetadata();
+        this.#metadata = (await readMetadata()) ?? this.#metadata;
       });
     await Promise.race([refreshMetadata(), pause(env.scheduler, METADATA_WAIT_MS, signal)]);
     void this.#repeat(intervalMs, refreshMetadata);
     await Promise.all([
-      this.#repeat(intervalMs, () => this.#queueRound(false)),
+      this.#repeat(intervalMs, () => this.#queueRound(this.#options.hasStandby?.() === true)),
       this.#repeat(MAINTENANCE_POLL_MS, () => this.#maintain()),
     ]);
   }
@@ -132,13 +139,28 @@ export class BackupAgent {
   async writeLastPoint(): Promise<void> {
     const { env, signal } = this.#options;
     if (this.#writer?.state === undefined) return;
-    const isWritten = await Promise.race([this.#queueRound(true), pause(env.scheduler, LAST_POINT_WAIT_MS, signal)]);
-    if (isWritten !== true)
+    const written = await Promise.race([this.#queueRound(true), pause(env.scheduler, LAST_POINT_WAIT_MS, signal)]);
+    if (written === undefined)
       env.logger.log("warn", "stopping without a last restore point: recent writes may not be archived");
   }
 
-  #queueRound(force: boolean): Promise<boolean> {
-    this.#lastRound = this.#lastRound.then(() => this.#failures.attempt("archiving", () => this.#archive(force)));
+  /** Archives a complete point with every write that was acknowledged before this call. */
+  async archiveNow(): Promise<Manifest> {
+    const manifest = await this.#queueRound(true);
+    if (manifest !== undefined) return manifest;
+    const { summary } = this.#failures;
+    throw new RheaError("UNAVAILABLE", summary, { details: { summary } });
+  }
+
+  /** Undefined if the round failed. */
+  #queueRound(force: boolean): Promise<Manifest | undefined> {
+    this.#lastRound = this.#lastRound.then(async () => {
+      let manifest: Manifest | undefined;
+      await this.#failures.attempt("archiving", async () => {
+        manifest = await this.#archive(force);
+      });
+      return manifest;
+    });
     return this.#lastRound;
   }
 
@@ -160,7 +182,7 @@ export class BackupAgent {
     });
   }
 
-  async #archive(force: boolean): Promise<void> {
+  async #archive(force: boolean): Promise<Manifest> {
     const { repository, cuts, signal, env } = this.#options;
     if (this.#writer === undefined) {
       await checkKey(repository);
@@ -173,13 +195,18 @@ export class BackupAgent {
       this.#writer = this.#newWriter({ resume });
     }
     const writer = this.#writer;
-    const entry = await this.#completeRound(writer, force);
-    if (writer !== this.#writer) return;
+    const manifest = await this.#completeRound(writer, force);
+    if (writer !== this.#writer) return manifest;
+    const { entry } = manifest;
     this.#publish(entry);
+    // Only these rounds never overlap. The last round of a new base may be older than one of the chain before.
+    const link = this.#link && entryNamed(this.#link.base).chain === entry.chain ? this.#link : undefined;
+    if (force) this.head = { manifest: entry.name, link };
     this.#completedRounds++;
+    return manifest;
   }
 
-  async #completeRound(writer: ChainWriter, force = false): Promise<ManifestEntry> {
+  async #completeRound(writer: ChainWriter, force = false): Promise<Manifest> {
     const before = writer.state;
     const { last } = await writer.round({ force }).catch((thrown: unknown) => {
       if (before !== undefined && writer.state === undefined) this.#forgetChains();
@@ -187,7 +214,7 @@ export class BackupAgent {
     });
     if (writer.segment !== undefined) this.#ownSegments.add(writer.segment.segment);
     if (!last.entry.isComplete) throw gapsError(last.gaps);
-    return last.entry;
+    return last;
   }
 
   /** After the destination was emptied, nothing is restorable and nothing can be reused. */
@@ -257,9 +284,11 @@ export class BackupAgent {
     const reuse = () =>
       this.#damage === undefined && this.#options.hasFullBases !== true ? this.#writer?.state : undefined;
     const writer = (this.#nextWriter ??= this.#newWriter({ reuse }));
-    await this.#completeRound(writer);
+    const base = await this.#completeRound(writer);
+    const from = this.#options.hasStandby?.() === true ? await this.#queueRound(true) : undefined;
+    this.#link = from && { from: from.entry.name, base: base.entry.name };
     // The first round may take minutes. The second catches up with the running chain.
-    const entry = await this.#completeRound(writer);
+    const { entry } = await this.#completeRound(writer);
     if (writer !== this.#nextWriter) return;
     this.#publish(entry);
     [this.#writer, this.#nextWriter] = [writer, undefined];

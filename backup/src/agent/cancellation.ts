@@ -16,6 +16,14 @@ export function pause(scheduler: Scheduler, delayMs: number, signal: AbortSignal
   });
 }
 
+/** Stops waiting after `limitMs`. The work goes on. */
+export function within<T>(scheduler: Scheduler, limitMs: number, work: Promise<T>, late: () => RheaError): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = scheduler.setTimer(Math.max(0, limitMs), () => reject(late()));
+    void work.then(resolve, reject).finally(() => timer.cancel());
+  });
+}
+
 /**
  * Once `signal` is aborted, requests fail with CANCELLED. That ends a copy, a verification or retention at its next
  * object.

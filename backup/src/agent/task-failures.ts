@@ -14,7 +14,7 @@ const SUMMARIES: Partial<Record<ErrorCode, string>> = {
  * Anybody can read `/status`, and messages may name keys, keyspaces, buckets or roles. An error's `details.summary`
  * names none.
  */
-function publicSummary(error: RheaError): string {
+export function publicSummary(error: RheaError): string {
   for (let each: unknown = error; each instanceof RheaError; each = each.cause) {
     const summary = each.details.summary;
     if (typeof summary === "string") return summary;

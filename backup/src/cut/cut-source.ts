@@ -7,7 +7,7 @@
  * after `holdMs`, which keeps a failed agent from blocking writes.
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
-import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
+import { BackupMethods, MAX_CUT_HOLD_MS, NOT_PRIMARY } from "@rhea/proto";
 import { CLOCK_TOLERANCE_MS, type Cut, type CutSource } from "./cut.js";
 import { openCut } from "./open-cut.js";
 import { selectRegions } from "./select-regions.js";
@@ -87,7 +87,7 @@ function restoring(): RheaError {
 
 async function attempt(
   env: CutEnvironment,
-  { clusterId, restoredFrom }: StoreConnections,
+  { clusterId, restoredFrom, hasStandbyGate }: StoreConnections,
   connections: readonly StoreConnection[],
   holdMs: number,
 ): Promise<Attempt> {
@@ -112,9 +112,12 @@ async function attempt(
   const reports = releases.flatMap((release) => (release.status === "fulfilled" ? [release.value] : []));
   const { regions, gaps, storeIds } = selectRegions(reports);
   const opened = openCut(env, cutId, connections, storeIds);
-  if (reports.some((report) => report.restoring)) {
+  const isMirror = reports.some(({ leaders }) => leaders.some((leader) => leader.isMirror));
+  if (isMirror || (!hasStandbyGate && reports.some((report) => report.restoring))) {
     await opened.close();
-    throw restoring();
+    throw isMirror
+      ? new RheaError("OPERATION_REFUSED", NOT_PRIMARY, { details: { summary: NOT_PRIMARY } })
+      : restoring();
   }
   const storeBoots = reports.map(({ boot }) => boot).sort();
   const toleranceMs = CLOCK_TOLERANCE_MS + clock.monotonicMs() - beganMs;

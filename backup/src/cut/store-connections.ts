@@ -1,7 +1,7 @@
 /** The connections to a cluster's stores. PD lists the stores, and its last list serves while it is down. */
 import type { Admin } from "@rhea/client";
 import { RheaError, isUnknownCall, type Net, type RpcChannel } from "@rhea/common";
-import { BackupMethods } from "@rhea/proto";
+import { BackupMethods, STANDBY_GATE } from "@rhea/proto";
 
 const REFRESH_TIMEOUT_MS = 1_000;
 
@@ -19,6 +19,8 @@ export class StoreConnections {
   clusterId = 0;
   /** Whether PD reported a restore at the last refresh. */
   isRestoring = false;
+  /** Whether PD's gate was last seen closed for a change of roles, which needs a last cut. */
+  hasStandbyGate = false;
   restoredFrom = "";
   readonly #admin: StoreDirectory;
   readonly #net: Net;
@@ -41,7 +43,8 @@ export class StoreConnections {
       const [info, stores] = await Promise.all([this.#admin.clusterInfo(options), this.#admin.stores(options)]);
       this.clusterId = info.clusterId;
       this.restoredFrom = info.restoredFrom;
-      this.isRestoring = info.restore !== null;
+      this.hasStandbyGate = info.restore?.backup === STANDBY_GATE;
+      this.isRestoring = info.restore !== null && !this.hasStandbyGate;
       this.#connect(stores.flatMap(({ store }) => (store === null || store.diskLost ? [] : [store])));
     } catch (cause) {
       const error = RheaError.from(cause);

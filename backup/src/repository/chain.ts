@@ -83,6 +83,18 @@ export async function findLastEntry(store: ObjectStore, id: SegmentId): Promise<
   return parseManifestName(await lastWith(manifestPrefix(id, present * 1_000).slice(0, -"000-".length)));
 }
 
+/** A segment's manifests from `first` on, with one request for each hundred. */
+export async function listSegmentFrom(store: ObjectStore, first: ManifestEntry): Promise<ManifestEntry[]> {
+  const entries: ManifestEntry[] = [];
+  for (let index = first.index - (first.index % PACK_SIZE); ; index += PACK_SIZE) {
+    const names = new Set<string>();
+    for await (const { name } of store.list(manifestPrefix(first, index).slice(0, -"00-".length)))
+      for (const each of isPackName(name) ? ((await readPack(store, name))?.keys() ?? []) : [name]) names.add(each);
+    entries.push(...[...names].sort().flatMap((name) => parseManifestName(name) ?? []));
+    if (entries.at(-1)?.index !== index + PACK_SIZE - 1) return entries.filter((entry) => entry.index >= first.index);
+  }
+}
+
 /** The names of loose and packed manifests, in order. Those of a damaged pack count as missing. */
 async function listManifests(store: ObjectStore, chain: string): Promise<string[]> {
   const names: string[] = [];

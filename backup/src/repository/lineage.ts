@@ -12,13 +12,14 @@ import type { ObjectRef, Repository } from "./restore-point.js";
  */
 async function findLineage(
   repository: Repository,
-  { entries }: Chain,
+  { entries }: Pick<Chain, "entries">,
   target: ManifestEntry,
+  after: ObjectRef | undefined,
 ): Promise<ManifestEntry[]> {
   const byPrefix = new Map(entries.map((entry) => [manifestPrefix(entry, entry.index), entry]));
   const lineage: ManifestEntry[] = [];
   let entry: ManifestEntry | undefined = target;
-  while (entry !== undefined) {
+  while (entry !== undefined && entry.name !== after?.name) {
     lineage.push(entry);
     const listed: ManifestEntry | undefined = byPrefix.get(manifestPrefix(entry, entry.index - 1));
     // The listing saves a sequential read for all but a segment's first manifest.
@@ -34,12 +35,11 @@ async function findLineage(
  */
 export async function* readLineage(
   repository: Repository,
-  chain: Chain,
+  chain: Pick<Chain, "entries">,
   target: ManifestEntry,
   after?: ObjectRef,
 ): AsyncGenerator<Manifest> {
-  const all = await findLineage(repository, chain, target);
-  const lineage = all.slice(all.findIndex(({ name }) => name === after?.name) + 1);
+  const lineage = await findLineage(repository, chain, target, after);
   let previous = after;
   for await (const manifest of readAhead(lineage, CONCURRENT_REQUESTS, (entry) => readManifest(repository, entry))) {
     const { parent, self } = manifest;

@@ -93,6 +93,18 @@ export function parseManifestName(name: string): ManifestEntry | undefined {
   return { chain, segment, name, index: Number(index), timeMs, isComplete: kind === "complete" };
 }
 
+/** For a name that this program has stored. */
+export function entryNamed(name: string): ManifestEntry {
+  const entry = parseManifestName(name);
+  if (entry === undefined) throw new Error(`${JSON.stringify(name)} is not the name of a manifest`);
+  return entry;
+}
+
+/** Whether manifest `name` is `other`, or a later one of the same segment. */
+export function isAtOrAfter(name: string, other: string): boolean {
+  return entryNamed(name).segment === entryNamed(other).segment && name >= other;
+}
+
 /** The commit marker of a manifest, or the prefix of the markers for a prefix of manifests. */
 export function commitName(manifestName: string): string {
   return manifestName.replace(/^manifests/, "commits");

@@ -55,7 +55,7 @@ export class RangeMap {
     return found !== undefined && coversRange(found, start, end) ? found : undefined;
   }
 
-  apply({ updates, entry }: Manifest): void {
+  apply({ updates, entry }: Pick<Manifest, "updates" | "entry">): void {
     for (const update of updates) {
       const before = update.isFullCopy ? { copy: update.blocks, lastChange: undefined } : this.containing(update);
       if (before === undefined)

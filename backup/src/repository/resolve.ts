@@ -12,7 +12,7 @@ import type { ObjectRef, PointSelector, PointSummary, Repository, RestorePoint }
 import { describeWindows, groupByCluster } from "./select-cluster.js";
 import { selectPoint } from "./select-point.js";
 
-function summarize({ entry, clusterId, timeMs, gaps, highestRevision, metadata }: Manifest): PointSummary {
+export function summarize({ entry, clusterId, timeMs, gaps, highestRevision, metadata }: Manifest): PointSummary {
   return { id: pointId(entry), clusterId, timeMs, gaps, highestRevision, metadata };
 }
 

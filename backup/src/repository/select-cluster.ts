@@ -6,6 +6,7 @@ import { firstReadable, readManifest, type Origin } from "./manifest.js";
 import { rfc3339, type ManifestEntry } from "./names.js";
 import { mapConcurrently } from "./read-ahead.js";
 import { MAX_POINT_GAP_MS, type PointSelector, type Repository } from "./restore-point.js";
+import { SiteReader, bestInformed, siteOf, type Epoch } from "./sites.js";
 
 /** A copy that outlives its source by this much may have replaced it, as in a migration. */
 const MAX_COPY_LEAD_MS = 24 * 3_600_000;
@@ -118,6 +119,27 @@ function currentCluster(
     others.every(({ name }) => name === undefined || name === last.name) &&
     !lineages.flat().some(overlapsOwn);
   return isSameDeployment ? last : undefined;
+}
+
+/**
+ * Of a primary and its standbys, keeps the one that was the primary at `atMs`, or its predecessor if it has archived
+ * nothing since. A replaced primary's diverged writes are thus never the default.
+ */
+export async function primariesAt(
+  repository: Repository,
+  clusters: readonly ClusterPoints[],
+  atMs = Infinity,
+): Promise<ClusterPoints[]> {
+  const sites = clusters.length < 2 ? [] : await new SiteReader(repository).read();
+  const hasArchived = ({ clusterId, sinceMs }: Epoch): boolean =>
+    boundsOf(clusters.find((each) => each.clusterId === clusterId)?.chains ?? []).some(
+      ({ isComplete, timeMs }) => isComplete && timeMs > sinceMs,
+    );
+  return clusters.filter(({ clusterId }) => {
+    const site = siteOf(sites, clusterId);
+    const epoch = site && bestInformed(site, sites).epochs.findLast((each) => each.sinceMs < atMs && hasArchived(each));
+    return epoch === undefined || epoch.clusterId === clusterId;
+  });
 }
 
 /** The chains of a cluster, of those that it was restored from, and of its successors. */

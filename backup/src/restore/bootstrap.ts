@@ -5,6 +5,7 @@ import { listChains } from "../repository/catalog.js";
 import { chainOfData, parseChain, rfc3339, type ManifestEntry } from "../repository/names.js";
 import { MAX_POINT_GAP_MS, type PointSelector, type Repository } from "../repository/restore-point.js";
 import { clustersNamed, groupByCluster, identifyClusters, type ClusterPoints } from "../repository/select-cluster.js";
+import { SiteReader, bestInformed, siteOf, currentEpoch } from "../repository/sites.js";
 import type { RestoreDependencies } from "./request.js";
 
 const POLL_MS = 15_000;
@@ -60,7 +61,22 @@ async function formerClusters(repository: Repository, request: BootstrapRequest)
   if (all.length === 0) await refuseOrphanedData(repository, request);
   const { clusterName } = request.selector;
   const hasName = all.some(({ name }) => name === clusterName);
-  return hasName || request.mode === "empty" ? clustersNamed(all, clusterName) : all;
+  const named = hasName || request.mode === "empty" ? clustersNamed(all, clusterName) : all;
+  // A standby of another name may have taken over.
+  const sites = named.length === 0 ? [] : await new SiteReader(repository).read();
+  const groups = named.flatMap(({ clusterId }) => siteOf(sites, clusterId) ?? []);
+  for (const group of groups) {
+    const { clusterId, sinceMs } = currentEpoch(bestInformed(group, sites));
+    const hasArchived = all.some((each) => each.clusterId === clusterId && each.last.timeMs > sinceMs);
+    if (hasArchived || request.selector.clusterId !== undefined) continue;
+    const problem = `cluster ${clusterId} has become the primary, and has no backup yet`;
+    throw new RheaError(
+      "OPERATION_REFUSED",
+      `${problem}: make this cluster its standby, or if it is lost, choose a backup with --source-cluster`,
+    );
+  }
+  const isInGroup = (id: number): boolean => groups.some(({ groupId }) => groupId === siteOf(sites, id)?.groupId);
+  return all.filter((each) => named.includes(each) || isInGroup(each.clusterId));
 }
 
 /** Data without manifests is a first backup in progress, or what is left of one. */

@@ -12,7 +12,7 @@ import { targetPrefix, type RestoreRequest } from "./request.js";
 import type { RestoreSource } from "./source.js";
 
 /** Covers the skew between the old PD's clock and this one. The CLI's plan prints it as "+1 min". */
-const TIMESTAMP_MARGIN_MS = 60_000;
+export const TIMESTAMP_MARGIN_MS = 60_000;
 const SEQUENCES_PER_CALL = 1_024;
 
 export interface Margins {
@@ -37,7 +37,7 @@ export interface CounterPlan {
   readonly hasLiveCounters: boolean;
 }
 
-const saturatingSum = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
+export const saturatingSum = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
 
 /** The sequences of both points under their names in the target, each with the higher of its two values. */
 export function archivedSequences({ request, source }: CounterPlan): Batches<{ key: Buffer; next: number }> {

@@ -57,7 +57,7 @@ interface CopySpan extends KeyRange {
   readonly block: BlockRef;
 }
 
-function engineRange(namespace: string, { start, end }: KeyRange): KeyRange {
+export function engineRange(namespace: string, { start, end }: KeyRange): KeyRange {
   const afterNamespace = String.fromCharCode(namespace.charCodeAt(0) + 1);
   return { start: namespace + start, end: end === "" ? afterNamespace : namespace + end };
 }
@@ -115,13 +115,14 @@ function withWrites(materialized: MaterializedPoint, writes: readonly CommittedW
   };
 }
 
-async function materializeRows(
+/** Leaves transactions as they are. `layer` has the rows by engine key, with deletes and expired ones. */
+export async function materializeRows(
   repository: Repository,
   point: RestorePoint,
   wanted: KeyRange,
   namespaces: readonly string[],
   options: MaterializeOptions,
-): Promise<MaterializedPoint> {
+): Promise<MaterializedPoint & { readonly layer: Layer }> {
   const clipsOf = (range: KeyRange): KeyRange[] =>
     namespaces.flatMap((each) => intersectionOf(engineRange(each, range), engineRange(each, wanted)) ?? []);
   const ranges = point.ranges.filter((range) => clipsOf(range).length > 0);
@@ -144,6 +145,7 @@ async function materializeRows(
     const [copies, changes] = [copyLayer(repository, spans), await sorter.finish()];
     const layer = changes === undefined ? copies : overlay(copies, changes);
     return {
+      layer,
       ranges,
       valueBytes,
       rows: (namespace, range = wanted) => liveRows(layer.read(engineRange(namespace, range)), ranges),
@@ -205,15 +207,17 @@ function copyLayer(repository: Repository, unsorted: readonly CopySpan[]): Layer
   };
 }
 
+export function regionTimeAt(ranges: readonly PointRange[], key: string): number {
+  return ranges[firstWhere(ranges, ({ start }) => start > key) - 1]?.regionTimeMs ?? 0;
+}
+
 async function* liveRows(batches: Batches<KeyChange>, ranges: readonly PointRange[]): Batches<MaterializedRow> {
-  const regionTimeAt = (key: string): number =>
-    ranges[firstWhere(ranges, ({ start }) => start > key) - 1]?.regionTimeMs ?? 0;
   for await (const batch of batches) {
     const rows: MaterializedRow[] = [];
     for (const row of batch) {
       if (row.kind !== "put") continue;
       const key = row.key.slice(1);
-      const ttlMs = row.expiresAtMs === Infinity ? undefined : Math.ceil(row.expiresAtMs - regionTimeAt(key));
+      const ttlMs = row.expiresAtMs === Infinity ? undefined : Math.ceil(row.expiresAtMs - regionTimeAt(ranges, key));
       if (ttlMs === undefined || ttlMs > 0) rows.push({ key, value: row.value, ttlMs });
     }
     yield rows;

@@ -19,7 +19,10 @@ function splitKeysOf(keys: readonly string[], { start, end }: KeyRange): string[
 }
 
 /** Returns a warning if it gave up. That costs only time, since regions also split as they grow. */
-export async function preSplit(dependencies: RestoreDependencies, ranges: readonly KeyRange[]): Promise<string[]> {
+export async function preSplit(
+  dependencies: Pick<RestoreDependencies, "client" | "sleep" | "startPhase">,
+  ranges: readonly KeyRange[],
+): Promise<string[]> {
   const { admin } = dependencies.client;
   // A keyspace gets its region when it is created.
   let keys = ranges.map(({ start }) => start).filter((key) => key !== "" && key < ALL_KEYSPACES.start);

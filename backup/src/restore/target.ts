@@ -1,7 +1,14 @@
 /** Inspects the cluster that a restore would write to. */
 import type { RheaClient } from "@rhea/client";
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { KeyspaceState, RAISE_LEVEL, type ClusterInfoResponse, type KeyspaceInfo } from "@rhea/proto";
+import {
+  KeyspaceState,
+  NOT_PRIMARY,
+  RAISE_LEVEL,
+  STANDBY_GATE,
+  type ClusterInfoResponse,
+  type KeyspaceInfo,
+} from "@rhea/proto";
 import { targetPrefix, type RestoreScope } from "./request.js";
 
 export interface RestoreTarget {
@@ -61,6 +68,7 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
     const why = `the cluster is at feature level ${info.featureLevel}, and a restore needs ${RAISE_LEVEL}`;
     throw new RheaError("VERSION_UNSUPPORTED", `${why}: upgrade all stores and PD members`);
   }
+  if (info.restore?.backup === STANDBY_GATE) throw new RheaError("OPERATION_REFUSED", NOT_PRIMARY);
   if (info.restore !== null && scope.kind !== "cluster")
     throw new RheaError(
       "OPERATION_REFUSED",

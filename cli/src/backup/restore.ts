@@ -19,7 +19,7 @@ import {
 import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { STARTED_EMPTY } from "@rhea/proto";
+import { STANDBY_GATE, STARTED_EMPTY } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
 import { bulkTimeoutMs, promptUser, printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, warn, type Progress } from "../diagnostics.js";
@@ -126,7 +126,13 @@ async function openEmpty({ context, flags, dependencies: { client } }: RestoreRu
 
 async function abort(context: CommandContext, { yes = false }: RestoreFlags): Promise<void> {
   const admin = await context.admin();
-  if ((await admin.clusterInfo()).restore === null)
+  const { restore } = await admin.clusterInfo();
+  if (restore?.backup === STANDBY_GATE)
+    throw new RheaError(
+      "OPERATION_REFUSED",
+      "the cluster is closed because it is not the primary: see rheactl standby",
+    );
+  if (restore === null)
     return printText(context, { result: "not-restoring" }, "no restore is pending: nothing was changed\n");
   warn(
     context,

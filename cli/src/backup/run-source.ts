@@ -5,6 +5,7 @@
 import { cutSource, type ClusterMetadata, type CutSource } from "@rhea/backup";
 import { RheaError } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { STANDBY_GATE } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
 import type { CommandContext } from "../commands/context.js";
 
@@ -12,7 +13,7 @@ export const RUNTIME = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRn
 
 export interface BackupSource {
   readonly cuts: CutSource & { close(): void };
-  readonly readMetadata: () => Promise<ClusterMetadata>;
+  readonly readMetadata: () => Promise<ClusterMetadata | undefined>;
 }
 
 export async function openSource(context: CommandContext, signal: AbortSignal): Promise<BackupSource> {
@@ -22,6 +23,7 @@ export async function openSource(context: CommandContext, signal: AbortSignal): 
     cuts: cutSource({ admin, env: { ...RUNTIME, net: grpcNet({ tls, dial }) } }),
     async readMetadata() {
       const { config, featureLevel, restore } = await admin.clusterInfo({ signal });
+      if (restore?.backup === STANDBY_GATE) return undefined; // PD issues no timestamp, so points keep the last answer
       if (restore !== null)
         throw new RheaError("OPERATION_REFUSED", "the cluster is being restored: back it up once that has finished");
       const timeMs = Math.floor(nodeClock.wallMs());

@@ -3,11 +3,14 @@
  * writes a last restore point before its requests are aborted.
  */
 import { once } from "node:events";
-import { BackupAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import { SiteAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
+import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError, type Logger } from "@rhea/common";
 import { createLogger, withDualStack } from "@rhea/common/env-node";
 import { startStatusServer } from "@rhea/rpc";
-import { interruptible, printText, type CommandContext } from "../commands/context.js";
+import { interruptible, optionalNumber, printText, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { progressBar, startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
@@ -17,6 +20,8 @@ import { RUNTIME, openSource } from "./run-source.js";
 
 /** How long an interrupted backup may take to unpin its consistent cut (a cluster-wide consistent snapshot). */
 const STOP_GRACE_MS = 1_000;
+/** A call to all regions has an operation for each. */
+const MAX_OUTSTANDING = 1_000_000;
 const KEEP_ALIVE_MS = 3_600_000;
 /**
  * Stores stop tracking changes when they see no agent for a few minutes. `MAX_POINT_GAP_MS`, after which an agent
@@ -35,6 +40,10 @@ interface RunFlags extends RepositoryFlags {
   readonly verifyInterval?: string;
   readonly fullVerifyInterval?: string;
   readonly statusListen?: string;
+  readonly standby?: boolean;
+  readonly sourceCluster?: string;
+  readonly failoverFromEpoch?: string;
+  readonly scratchDir?: string;
 }
 
 export function runBackup(context: CommandContext, flags: RunFlags): Promise<void> {
@@ -88,6 +97,10 @@ async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> 
     "verify-interval": flags.verifyInterval,
     "full-verify-interval": flags.fullVerifyInterval,
     "status-listen": flags.statusListen,
+    standby: flags.standby,
+    "source-cluster": flags.sourceCluster,
+    "failover-from-epoch": flags.failoverFromEpoch,
+    "scratch-dir": flags.scratchDir,
   };
   for (const [flag, value] of Object.entries(continuous))
     if (value !== undefined)
@@ -104,12 +117,27 @@ async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> 
   await writeResultFile(context.cli.cwd, flags.resultFile, result);
 }
 
+function standbySettings(context: CommandContext, flags: RunFlags) {
+  const failoverFromEpoch = optionalNumber(flags.failoverFromEpoch, "--failover-from-epoch");
+  if (failoverFromEpoch === 0) throw new RheaError("INVALID_ARGUMENT", "--failover-from-epoch: epochs count from 1");
+  if (failoverFromEpoch !== undefined && flags.standby === true)
+    throw new RheaError("INVALID_ARGUMENT", "--failover-from-epoch makes the cluster the primary: leave out --standby");
+  return {
+    isStandby: flags.standby,
+    sourceClusterId: optionalNumber(flags.sourceCluster, "--source-cluster"),
+    failoverFromEpoch,
+    scratch: scratchFiles(resolve(context.cli.cwd, flags.scratchDir ?? tmpdir())),
+    connect: () => context.anotherClient({ forRestore: true, maxOutstanding: MAX_OUTSTANDING }),
+  };
+}
+
 async function runAgent(context: CommandContext, flags: RunFlags): Promise<void> {
   const { interval = "5s", schedule = "0 0 * * *", retention, statusListen } = flags;
   if (flags.resultFile !== undefined) throw new RheaError("INVALID_ARGUMENT", "--result-file needs --once");
   const optionalMs = (text: string | undefined, flag: string): number | undefined =>
     text === undefined ? undefined : durationMs(text, flag, { minMs: 1_000 });
   const settings = {
+    ...standbySettings(context, flags),
     intervalMs: durationMs(interval, "--interval", INTERVAL_LIMITS),
     schedule: parseSchedule(schedule),
     retentionMs: optionalMs(retention, "--retention"),
@@ -132,20 +160,24 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
       lines.log(level, message, fields);
     },
   };
-  let agent: BackupAgent | undefined;
+  let agent: SiteAgent | undefined;
   const archive = async (options: BackupOptions & { readonly signal: AbortSignal }): Promise<void> => {
     // Only the first base has a bar, because nobody waits for later ones.
     const onProgress = (done: number, total: number): void => {
       if (total > 0 && agent?.status().latestRestorableTime === undefined) bar(done, total);
     };
-    agent = new BackupAgent({ ...options, ...settings, env: { ...RUNTIME, logger }, onProgress });
+    agent = new SiteAgent({ ...options, ...settings, env: { ...RUNTIME, logger }, onProgress });
     const server = statusListen === undefined ? undefined : await serveStatus(context, statusListen, agent);
-    logger.log("info", `archiving to ${options.repository.store.location}`, {
-      interval,
-      schedule,
-      retention: retention ?? "unlimited",
-      status: server?.address,
-    });
+    logger.log(
+      "info",
+      `${flags.standby === true ? "standing by at" : "archiving to"} ${options.repository.store.location}`,
+      {
+        interval,
+        schedule,
+        retention: retention ?? "unlimited",
+        status: server?.address,
+      },
+    );
     const running = agent.run();
     try {
       await Promise.race([running, once(options.signal, "abort")]);
@@ -162,7 +194,7 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
 async function serveStatus(
   { cli }: CommandContext,
   listen: string,
-  agent: BackupAgent,
+  agent: SiteAgent,
 ): ReturnType<typeof startStatusServer> {
   const { address } = await withDualStack({ address: listen, dualStack: cli.env["RHEA_DUAL_STACK"] === "true" });
   return startStatusServer({

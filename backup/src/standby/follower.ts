@@ -1,0 +1,151 @@
+/**
+ * Brings a standby from one restore point to a later one: checks every object, records "applying", writes, and records
+ * the new position. An interrupted point is finished before any other begins.
+ */
+import { timestampParts } from "@rhea/client";
+import { sleep, type KeyRange } from "@rhea/common";
+import { rowPrefixes, type ClusterConfigInit } from "@rhea/proto";
+import type { AgentOptions } from "../agent/agent.js";
+import { listSegmentFrom } from "../repository/chain.js";
+import { earliestTimeOf } from "../repository/data-order.js";
+import { readManifest, type Manifest } from "../repository/manifest.js";
+import { entryNamed, isAtOrAfter, type ManifestEntry } from "../repository/names.js";
+import { isUnreadable } from "../repository/read-blocks.js";
+import { MAX_POINT_GAP_MS, type ObjectRef } from "../repository/restore-point.js";
+import { currentEpoch, type ArchiveHead, type Position } from "../repository/sites.js";
+import { unionOf } from "../restore/layers.js";
+import { ALL_KEYS, engineRange, materializeRows, regionTimeAt } from "../restore/materialize.js";
+import { preSplit } from "../restore/pre-split.js";
+import type { Scratch } from "../restore/scratch.js";
+import { readDelta } from "./delta.js";
+import { newestPoint, requireLevelOf } from "./join.js";
+import type { LocalSite } from "./local-site.js";
+import { mirrorRows } from "./mirror-rows.js";
+
+const ARCHIVED_KINDS = rowPrefixes("restored", "resolved");
+
+export interface FollowerOptions extends Pick<AgentOptions, "repository" | "env"> {
+  readonly scratch: Scratch;
+}
+
+export function positionAt(manifest: Manifest, epoch: number, sequenceFloor = 0): Position {
+  const { self, highestRevision, metadata } = manifest;
+  const timestampMs = timestampParts(BigInt(metadata?.timestamp ?? 0)).physicalMs;
+  return { manifest: self, epoch, earliestMs: earliestTimeOf(manifest), highestRevision, sequenceFloor, timestampMs };
+}
+
+function usersOf(config: ClusterConfigInit | null): string {
+  return JSON.stringify((config?.users?.list ?? []).map((user) => JSON.stringify(user)).sort());
+}
+
+export class Follower {
+  /** Whether the primary had other users or grants at the last point. */
+  hasOtherUsers = false;
+  readonly #site: LocalSite;
+  readonly #options: FollowerOptions;
+  #nextSearchMs = -Infinity;
+
+  constructor(site: LocalSite, options: FollowerOptions) {
+    this.#site = site;
+    this.#options = options;
+  }
+
+  /** Applies the newest complete point of the current epoch. `published` is absent until the primary has said it. */
+  async catchUp(published: ArchiveHead | undefined): Promise<void> {
+    const { epoch } = currentEpoch(this.#site.record);
+    const head = published ?? (await this.#search());
+    await this.#continue(epoch, head?.manifest);
+    const { position, applying } = this.#site.record;
+    const at = applying === undefined && position?.epoch === epoch ? position.manifest : undefined;
+    if (head === undefined || (at && entryNamed(at.name).segment === entryNamed(head.manifest).segment)) return;
+    const { link } = head;
+    const skipsBase = at && link && isAtOrAfter(at.name, link.from);
+    const after = skipsBase ? (await readManifest(this.#options.repository, entryNamed(link.base))).self : at;
+    await this.#apply(await this.#lastComplete(head.manifest), after, epoch);
+  }
+
+  /** Applies the final point of a switchover, unless that or a later one of the fenced primary is applied. */
+  async reach(manifest: string, epoch: number): Promise<void> {
+    await this.#continue(undefined, manifest);
+    const { position, applying } = this.#site.record;
+    if (applying === undefined && position !== undefined && isAtOrAfter(position.manifest.name, manifest)) return;
+    await this.#apply(entryNamed(manifest), undefined, epoch);
+  }
+
+  /** Finishes an interrupted point, and goes on in its segment. Damage is no error if `next` is in another chain. */
+  async #continue(epoch: number | undefined, next: string | undefined): Promise<void> {
+    try {
+      const { applying } = this.#site.record;
+      if (applying !== undefined) await this.#apply(entryNamed(applying.manifest), applying.after, applying.epoch);
+      const { position } = this.#site.record;
+      if (position === undefined || position.epoch !== epoch) return;
+      const last = await this.#lastComplete(position.manifest.name);
+      if (last.name !== position.manifest.name) await this.#apply(last, position.manifest, epoch);
+    } catch (thrown) {
+      const { applying, position } = this.#site.record;
+      const { chain } = entryNamed(applying?.manifest ?? position?.manifest.name ?? "");
+      if (!isUnreadable(thrown) || next === undefined || entryNamed(next).chain === chain) throw thrown;
+      // Commands of the abandoned point may still be in flight.
+      this.#site.mode = undefined;
+      await this.#site.checkMirror();
+    }
+  }
+
+  /** For a first primary that has not noticed the standby, as one of release 0.2.0 never does. It lists many points. */
+  async #search(): Promise<ArchiveHead | undefined> {
+    const { repository, env } = this.#options;
+    const { record } = this.#site;
+    const isDue = record.position === undefined || env.clock.monotonicMs() >= this.#nextSearchMs;
+    if (currentEpoch(record).epoch > 1 || !isDue) return undefined;
+    const { entry } = await newestPoint(repository, record.clusterId, record.groupId);
+    this.#nextSearchMs = env.clock.monotonicMs() + MAX_POINT_GAP_MS;
+    return { manifest: entry.name };
+  }
+
+  async #lastComplete(from: string): Promise<ManifestEntry> {
+    const entries = await listSegmentFrom(this.#options.repository.store, entryNamed(from));
+    return entries.findLast(({ isComplete }) => isComplete) ?? entryNamed(from);
+  }
+
+  async #apply(target: ManifestEntry, after: ObjectRef | undefined, epoch: number): Promise<void> {
+    const { repository, scratch, env } = this.#options;
+    const site = this.#site;
+    const beganMs = env.clock.monotonicMs();
+    const { manifest, point, copied } = await readDelta(repository, target, after);
+    const { featureLevel, config } = await site.client.admin.clusterInfo(site.call);
+    requireLevelOf(manifest, featureLevel);
+    this.hasOtherUsers = manifest.metadata !== undefined && usersOf(manifest.metadata.config) !== usersOf(config);
+    if (copied.length > 0 || point.ranges.some(({ blocks }) => blocks.length > 0)) {
+      const rows = await materializeRows(repository, point, ALL_KEYS, ARCHIVED_KINDS, { scratch });
+      try {
+        if (site.record.position === undefined && site.record.applying === undefined) await this.#split(point.ranges);
+        await site.update({ applying: { manifest: target.name, after, epoch } });
+        // The point is at least this old, so no key expires earlier than on the primary.
+        const nowMs = (key: string): number => regionTimeAt(point.ranges, key) + env.clock.monotonicMs() - beganMs;
+        for (const kind of ARCHIVED_KINDS) {
+          const replaced = unionOf([...rows.layer.deletedRanges, ...copied.map((range) => engineRange(kind, range))]);
+          const ofKind = rows.layer.read(engineRange(kind, ALL_KEYS));
+          await mirrorRows(site, { kind, rows: ofKind, replaced, revision: point.highestRevision, nowMs });
+        }
+      } finally {
+        await rows.close();
+      }
+    }
+    const floor = point.ranges.reduce(
+      (max, each) => Math.max(max, each.sequenceFloor),
+      site.record.position?.sequenceFloor ?? 0,
+    );
+    await site.update({ applying: undefined, position: positionAt(manifest, epoch, floor) });
+    this.#nextSearchMs = env.clock.monotonicMs() + MAX_POINT_GAP_MS;
+  }
+
+  async #split(ranges: readonly KeyRange[]): Promise<void> {
+    const { scheduler, logger } = this.#options.env;
+    const dependencies = {
+      client: this.#site.client,
+      sleep: (ms: number) => sleep(scheduler, ms),
+      startPhase: () => () => undefined,
+    };
+    for (const warning of await preSplit(dependencies, ranges)) logger.log("warn", warning);
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * The agent's own cluster: its record, its regions' fences and PD's gate.
+ *
+ * Every change of the record is a compare-and-set that raises the generation, and regions refuse commands of a lower
+ * generation than they have seen. So neither a late command nor a second agent can undo a later step.
+ */
+import type { CallOptions, RheaClient } from "@rhea/client";
+import { standbyCallsOf, type StandbyCalls } from "@rhea/client/internal/standby";
+import { RheaError, type Clock, type ErrorCode } from "@rhea/common";
+import { FenceMode, STANDBY_GATE } from "@rhea/proto";
+import type { Repository } from "../repository/restore-point.js";
+import { decodeSite, encodeSite, putSiteObject, type SiteRecord } from "../repository/sites.js";
+import { ALL_KEYS } from "../restore/materialize.js";
+
+const FIRST_REGION = { start: "", end: "\0" };
+
+/** An error whose message is also shown in the status, so it must name no key, keyspace or bucket. */
+export function refusal(code: ErrorCode, summary: string): RheaError {
+  return new RheaError(code, summary, { details: { summary } });
+}
+
+export class LocalSite {
+  readonly client: RheaClient;
+  readonly calls: StandbyCalls;
+  readonly call: CallOptions;
+  generation = 0;
+  /** The mode that this process has given to all regions, unless another process has acted since. */
+  mode: FenceMode | undefined;
+  /** Undefined for a cluster that has never had or been a standby. */
+  stored: SiteRecord | undefined;
+  readonly #clock: Clock;
+
+  constructor(client: RheaClient, clock: Clock, call: CallOptions) {
+    this.client = client;
+    this.calls = standbyCallsOf(client);
+    this.call = call;
+    this.#clock = clock;
+  }
+
+  get record(): SiteRecord {
+    if (this.stored === undefined) throw new RheaError("INTERNAL", "the cluster has no standby record");
+    return this.stored;
+  }
+
+  async load(): Promise<void> {
+    const [fence] = await this.calls.fences(FIRST_REGION, this.call).catch((thrown: unknown) => {
+      // The stores are too old to have a record.
+      if (this.stored === undefined && RheaError.from(thrown).code === "VERSION_UNSUPPORTED") return [];
+      throw thrown;
+    });
+    if (fence?.generation !== this.generation) this.mode = undefined;
+    this.stored = fence?.record ? decodeSite(fence.record) : undefined;
+    this.generation = fence?.generation ?? 0;
+  }
+
+  /** Undefined deletes the record. */
+  async replace(record: SiteRecord | undefined): Promise<void> {
+    // The clock keeps generations rising even if a recovery has rolled the first region back.
+    const generation = Math.max(this.generation + 1, Math.floor(this.#clock.wallMs()));
+    const text = record === undefined ? "" : encodeSite(record);
+    await this.calls.setFences(
+      FIRST_REGION,
+      { generation, expectedGeneration: this.generation, record: text },
+      this.call,
+    );
+    [this.generation, this.stored] = [generation, record];
+  }
+
+  update(change: Partial<SiteRecord>): Promise<void> {
+    return this.replace({ ...this.record, ...change });
+  }
+
+  async publish(repository: Repository): Promise<void> {
+    const { record, generation } = this;
+    await putSiteObject(repository, { ...record, generation }, "record", Buffer.from(encodeSite(record)));
+  }
+
+  /** Sets every region's fence, and PD's gate to match, unless this process has done so. */
+  async setMode(mode: FenceMode): Promise<void> {
+    if (this.mode === mode) return;
+    this.mode = undefined;
+    await this.update({});
+    // Each is worth having if the other fails.
+    const results = await Promise.allSettled([
+      this.calls.setFences(ALL_KEYS, { generation: this.generation, mode }, this.call),
+      this.setGate(mode),
+    ]);
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+    this.mode = mode;
+  }
+
+  /** The gate stops timestamps, and tells the operator and etcd's clients. A rebuild of PD opens it. */
+  async setGate(mode: FenceMode): Promise<void> {
+    const isClosed = (await this.client.admin.clusterInfo(this.call)).restore?.backup === STANDBY_GATE;
+    if (mode !== FenceMode.FENCE_OPEN && !isClosed) await this.calls.closeGate(this.call);
+    if (mode === FenceMode.FENCE_OPEN && isClosed) await this.client.admin.endRestore(STANDBY_GATE, this.call);
+  }
+
+  /** Forgets a standby's position if a forced recovery has changed a region, so that all rows are compared again. */
+  async checkMirror(): Promise<void> {
+    const fences = await this.calls.fences(ALL_KEYS, this.call);
+    if (fences.some(({ mode }) => mode !== FenceMode.FENCE_MIRROR)) {
+      await this.update({ position: undefined, applying: undefined });
+      this.mode = undefined;
+    }
+    await this.setMode(FenceMode.FENCE_MIRROR);
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Turns a standby into the primary. Once its record says `Promoting`, the rest needs no location, and is repeatable.
+ */
+import type { StoredRow } from "@rhea/client/internal/standby";
+import { decodeRowBlock } from "@rhea/common";
+import { FenceMode, ROW_KINDS, defaultMargins } from "@rhea/proto";
+import { readObject } from "../repository/read-blocks.js";
+import type { Repository } from "../repository/restore-point.js";
+import { currentEpoch, withEpoch, type Epoch, type Position } from "../repository/sites.js";
+import { TIMESTAMP_MARGIN_MS, saturatingSum } from "../restore/counters.js";
+import type { Batches } from "../restore/layers.js";
+import { ALL_KEYS, engineRange } from "../restore/materialize.js";
+import { refusal, type LocalSite } from "./local-site.js";
+import { mirrorRows } from "./mirror-rows.js";
+
+/** Merges add to a revision until the fences close, and a region gets the margins only if its revision is raised. */
+const REVISION_HEADROOM = 1_000_000;
+
+function wholePosition({ record: { position, applying } }: LocalSite): Position {
+  if (position !== undefined && applying === undefined) return position;
+  const why =
+    position === undefined ? "its first copy is unfinished" : "it must first finish applying a point from the location";
+  throw refusal("OPERATION_REFUSED", `the standby cannot be promoted, because ${why}`);
+}
+
+async function begin(site: LocalSite, epochs: readonly Epoch[], locks: readonly StoredRow[]): Promise<void> {
+  const revision = wholePosition(site).highestRevision;
+  const kind = ROW_KINDS.locks.prefix;
+  async function* rows(): Batches<StoredRow> {
+    yield locks;
+  }
+  await mirrorRows(site, { kind, rows: rows(), replaced: [engineRange(kind, ALL_KEYS)], revision, nowMs: () => 0 });
+  const fences = await site.calls.fences(ALL_KEYS, site.call);
+  const highest = fences.reduce((max, fence) => Math.max(max, fence.revision), revision);
+  const promotedRevision = highest + REVISION_HEADROOM + (epochs.at(-1)?.margins?.revision ?? 0);
+  await site.update({ role: "Promoting", epochs, promotedRevision });
+}
+
+/** For the successor in a switchover. It takes over the locks that were held. */
+export async function beginTakeover(site: LocalSite, repository: Repository, locksObject: string): Promise<void> {
+  const locks = [...decodeRowBlock(await readObject(repository, locksObject))].filter((row) => row.kind === "put");
+  await begin(site, site.record.epochs, locks);
+}
+
+/** Starts a new epoch from the standby's position. The margins stand for the numbers that lost writes may have used. */
+export async function beginFailover(site: LocalSite, nowMs: number): Promise<void> {
+  const position = wholePosition(site);
+  let { revision, sequence } = defaultMargins(nowMs - position.earliestMs);
+  for (const { margins } of site.record.epochs.filter(({ epoch }) => epoch > position.epoch)) {
+    revision += margins?.revision ?? 0;
+    sequence += margins?.sequence ?? 0;
+  }
+  const { clusterId } = site.record;
+  const epoch = { clusterId, sinceMs: nowMs, manifest: position.manifest.name, margins: { revision, sequence } };
+  await begin(site, withEpoch(site.record, epoch), []);
+}
+
+export async function finishPromotion(site: LocalSite): Promise<void> {
+  const { client, call, record } = site;
+  const { sequenceFloor, timestampMs, epoch } = wholePosition(site);
+  const { handover, sinceMs, margins = { revision: 0, sequence: 0 } } = currentEpoch(record);
+  await site.setMode(FenceMode.FENCE_CLOSED);
+  await client.raiseCounters({
+    ...call,
+    revision: record.promotedRevision,
+    sequenceFloor: saturatingSum(sequenceFloor, margins.sequence),
+    sequenceMargin: margins.sequence,
+    keyspaceMargin: margins.revision,
+  });
+  // Each epoch since the position may have begun with a margin of its own.
+  const marginMs = TIMESTAMP_MARGIN_MS * (currentEpoch(record).epoch - epoch);
+  await client.admin.raiseTimestamps(
+    handover?.timestampsEndMs ?? Math.ceil(Math.max(sinceMs, timestampMs)) + marginMs,
+    call,
+  );
+  await site.update({ role: "Primary", position: undefined, promotedRevision: undefined, divergedPoint: undefined });
+}

@@ -1,0 +1,188 @@
+/**
+ * What `rheactl backup run` runs: it archives while its cluster is the primary, and follows while it is a standby
+ * (docs/internals/standby.md). The role is in the cluster's data, so an agent without any option keeps it.
+ */
+import type { RheaClient } from "@rhea/client";
+import { RheaError, type Clock } from "@rhea/common";
+import type { AgentOptions } from "../agent/agent.js";
+import { cancellable, pause } from "../agent/cancellation.js";
+import type { BackupStatus } from "../agent/status.js";
+import { TaskFailures } from "../agent/task-failures.js";
+import { listHeads } from "../repository/chain.js";
+import { parseChain } from "../repository/names.js";
+import { SiteReader, bestInformed, currentEpoch, siteOf, type SiteRecord } from "../repository/sites.js";
+import { Archiver } from "./archiver.js";
+import { HANDOVER_POLL_MS } from "./handover.js";
+import { join } from "./join.js";
+import { LocalSite, refusal } from "./local-site.js";
+import { Roles, fromLocation, readable, type RoleOptions, type Sites } from "./roles.js";
+import { NO_SUCCESSOR, describeSite, type StandbyStatus } from "./status.js";
+
+/** A cluster without a standby looks for one this seldom. */
+const INTERVALS_PER_SEARCH = 12;
+const CALL_TIMEOUT_MS = 15_000;
+const MAX_POLL_MS = 2_500;
+/** Backups must not depend on the first region, which has the record. */
+const RECORD_WAIT_MS = 3_000;
+const OTHER_USERS = "the primary has other users or grants than this standby, which keeps its own when it is promoted";
+
+export interface SiteAgentOptions extends AgentOptions, RoleOptions {
+  /** Gives an administrator's client with `forRestore`. It is called until it succeeds. */
+  readonly connect: () => Promise<RheaClient>;
+}
+
+export class SiteAgent {
+  readonly #options: SiteAgentOptions;
+  readonly #archiver: Archiver;
+  readonly #reader: SiteReader;
+  readonly #failures: TaskFailures;
+  #local: { readonly site: LocalSite; readonly roles: Roles } | undefined;
+  #sites: readonly SiteRecord[] = [];
+  #isLoaded = false;
+
+  constructor(options: SiteAgentOptions) {
+    this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
+    this.#reader = new SiteReader(this.#options.repository);
+    this.#failures = new TaskFailures(options.env, options.signal);
+    this.#archiver = new Archiver({ ...options, hasStandby: () => this.#hasStandby });
+  }
+
+  status(): BackupStatus & { readonly standby?: StandbyStatus } {
+    const archiving = this.#archiver.agent?.status() ?? { completedRounds: 0 };
+    const standby = this.#standbyStatus();
+    if (standby === undefined) return archiving;
+    const warning = [
+      archiving.warning,
+      standby.role === "Standby" && this.#local?.roles.follower.hasOtherUsers === true && OTHER_USERS,
+      ...this.#reader.unreadable.map(
+        (id) => `the record of cluster ${id} is unreadable: give both clusters the same keys`,
+      ),
+    ]
+      .filter(Boolean)
+      .join("; ");
+    return { ...archiving, standby, ...(warning !== "" && { warning }) };
+  }
+
+  /** Resolves after `signal` is aborted. All failures are reported and retried. */
+  async run(): Promise<void> {
+    const { env, signal, intervalMs, isStandby } = this.#options;
+    const timer = env.scheduler.setTimer(RECORD_WAIT_MS, () => {
+      if (!this.#isLoaded && isStandby !== true) this.#archiver.start();
+    });
+    let logged: string | undefined;
+    while (!signal.aborted) {
+      await this.#failures.attempt("replication", () => this.#step());
+      const { reason, message, ...fields } = this.#standbyStatus() ?? {};
+      if (message !== undefined && message !== logged && reason !== "Failed")
+        env.logger.log("info", (logged = message), fields);
+      const pollMs = Math.min(intervalMs / 2, this.#local?.roles.isUrgent === true ? HANDOVER_POLL_MS : MAX_POLL_MS);
+      await pause(
+        env.scheduler,
+        this.#isInvolved || !this.#isLoaded ? pollMs : INTERVALS_PER_SEARCH * intervalMs,
+        signal,
+      );
+    }
+    timer.cancel();
+    await this.#archiver.ended();
+  }
+
+  /** See `BackupAgent.writeLastPoint`. */
+  async writeLastPoint(): Promise<void> {
+    await this.#archiver.agent?.writeLastPoint();
+  }
+
+  get #isInvolved(): boolean {
+    const { isStandby = false, failoverFromEpoch } = this.#options;
+    return this.#local?.site.stored !== undefined || isStandby || failoverFromEpoch !== undefined;
+  }
+
+  get #hasStandby(): boolean {
+    const own = this.#local?.site.stored;
+    return this.#sites.some(({ groupId, clusterId }) => groupId === own?.groupId && clusterId !== own.clusterId);
+  }
+
+  #standbyStatus(): StandbyStatus | undefined {
+    if (!this.#isInvolved) return undefined;
+    const record = this.#local?.site.stored;
+    let status: StandbyStatus = { reason: "Copying", message: "checking the cluster and the location" };
+    if (record !== undefined)
+      status = { ...describeSite(record), ...(record.role === "Primary" && this.#local?.roles.progress) };
+    else if (this.#isLoaded && this.#archiver.agent !== undefined)
+      status = { role: "Primary", reason: "WaitingForStandby", message: NO_SUCCESSOR };
+    const failure = this.#failures.summary;
+    return failure === "" ? status : { ...status, reason: "Failed", message: failure };
+  }
+
+  async #step(): Promise<void> {
+    try {
+      const { site, roles } = (this.#local ??= await this.#connect());
+      const [failure, sites] = await Promise.all([
+        this.#load(site).catch((thrown: unknown) => RheaError.from(thrown)),
+        fromLocation(this.#options, this.#reader.read()).catch((thrown: unknown) => RheaError.from(thrown)),
+      ]);
+      if (!(sites instanceof RheaError)) this.#sites = sites;
+      if (failure !== undefined) {
+        await this.#closeIfSuperseded(site, readable(sites));
+        throw failure;
+      }
+      if (site.stored === undefined) await this.#enter(site, sites);
+      if (site.stored !== undefined) await roles.step(sites);
+    } catch (thrown) {
+      // Otherwise archiving reports the same outage.
+      if (this.#isInvolved) throw thrown;
+    }
+  }
+
+  async #connect(): Promise<{ site: LocalSite; roles: Roles }> {
+    const { connect, env, signal } = this.#options;
+    const site = new LocalSite(await connect(), env.clock, { signal, timeoutMs: CALL_TIMEOUT_MS });
+    return { site, roles: new Roles(site, this.#archiver, this.#reader, this.#options) };
+  }
+
+  async #load(site: LocalSite): Promise<undefined> {
+    await site.load();
+    this.#isLoaded = true;
+    if (site.stored === undefined && this.#options.isStandby !== true) this.#archiver.start();
+  }
+
+  /** Without its first region a cluster cannot be fenced, but PD's gate still keeps clients from the others. */
+  async #closeIfSuperseded(site: LocalSite, sites: readonly SiteRecord[]): Promise<void> {
+    if (sites.length === 0) return;
+    const { clusterId } = await site.client.admin.clusterInfo(site.call);
+    const own = site.stored ?? siteOf(sites, clusterId);
+    if (own !== undefined && currentEpoch(bestInformed(own, sites)).clusterId !== clusterId)
+      await site.calls.closeGate(site.call);
+  }
+
+  /** Gives a cluster its record once it has a standby or is to become one. */
+  async #enter(site: LocalSite, all: Sites): Promise<void> {
+    const { repository, isStandby = false, sourceClusterId, failoverFromEpoch } = this.#options;
+    const sites = readable(all);
+    const { clusterId } = await site.client.admin.clusterInfo(site.call);
+    // A forced recovery may have lost the record with the first region.
+    const published = sites.find((each) => each.clusterId === clusterId);
+    if (published !== undefined) return site.replace({ ...published, position: undefined, applying: undefined });
+    if (sites.some(({ groupId }) => groupId === clusterId)) {
+      const epochs = [currentEpoch({ groupId: clusterId, epochs: [] })];
+      return site.replace({ groupId: clusterId, clusterId, role: "Primary", wantsPrimary: !isStandby, epochs });
+    }
+    if (failoverFromEpoch !== undefined)
+      throw refusal("INVALID_ARGUMENT", "--failover-from-epoch has no effect, because this cluster is no standby");
+    if (!isStandby) return;
+    try {
+      await join(site, repository, sites, sourceClusterId);
+    } catch (thrown) {
+      // A primary that was told to hand over before it had a standby must go on archiving.
+      const owners = (await listHeads(repository.store)).map(({ chain }) => parseChain(chain).clusterId);
+      if (owners.includes(clusterId)) this.#archiver.start();
+      if (owners.length === 0 || owners.some((id) => id !== clusterId)) throw thrown;
+    }
+  }
+}
+
+/** The status that the cluster's record gives, without its agent. Undefined if it has never had or been a standby. */
+export async function readStandbyStatus(client: RheaClient, clock: Clock): Promise<StandbyStatus | undefined> {
+  const site = new LocalSite(client, clock, {});
+  await site.load();
+  return site.stored && describeSite(site.stored);
+}

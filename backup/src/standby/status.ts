@@ -1,0 +1,67 @@
+/** Describes a site for `/status` and `rheactl standby`. Pure. */
+import { entryNamed, pointId, rfc3339 } from "../repository/names.js";
+import { currentEpoch, type SiteRecord } from "../repository/sites.js";
+
+export interface StandbyStatus {
+  /** Absent while the cluster has neither become a standby nor found one. */
+  readonly role?: SiteRecord["role"] | "Demoting";
+  readonly epoch?: number;
+  readonly primaryClusterId?: number;
+  readonly reason:
+    | "Serving"
+    | "WaitingForStandby"
+    | "Copying"
+    | "Following"
+    | "WaitingForPrimary"
+    | "SwitchingOver"
+    | "Superseded"
+    | "Failed";
+  /** It is served without authentication, so it must not name keys, keyspaces, buckets or roles. */
+  readonly message: string;
+  /** The last restore point that a standby has applied in full. */
+  readonly appliedPoint?: string;
+  readonly appliedTime?: string;
+  /** The restore point with whose data this primary began. */
+  readonly promotedFromPoint?: string;
+  /** The restore point with this cluster's last writes before a forced failover replaced it. */
+  readonly divergedPoint?: string;
+}
+
+export const NO_SUCCESSOR = "still serving, because no standby asks to be the primary: turn off --standby on one";
+
+function explain(record: SiteRecord): [StandbyStatus["reason"], string] {
+  const { role, wantsPrimary, position } = record;
+  const { epoch, clusterId } = currentEpoch(record);
+  if (role === "Primary")
+    return wantsPrimary ? ["Serving", `the primary of epoch ${epoch}`] : ["WaitingForStandby", NO_SUCCESSOR];
+  if (role === "Fenced") {
+    const advice = "to follow it, which replaces this cluster's data, turn on --standby";
+    return ["Superseded", `cluster ${clusterId} has become the primary by a forced failover: ${advice}`];
+  }
+  if (clusterId === record.clusterId) return ["SwitchingOver", `becoming the primary of epoch ${epoch}`];
+  if (position === undefined) return ["Copying", `copying the data of cluster ${clusterId}`];
+  if (wantsPrimary) {
+    const advice = `turn on --standby there, or if it is lost, set --failover-from-epoch=${epoch} here`;
+    return ["WaitingForPrimary", `waiting for cluster ${clusterId} to hand over: ${advice}`];
+  }
+  if (position.epoch < epoch)
+    return ["Copying", `waiting for the first backup of cluster ${clusterId}, or comparing with it`];
+  return ["Following", `following cluster ${clusterId}`];
+}
+
+export function describeSite(record: SiteRecord): StandbyStatus {
+  const { role, position, divergedPoint } = record;
+  const { epoch, clusterId, manifest } = currentEpoch(record);
+  const applied = role === "Fenced" ? undefined : position && entryNamed(position.manifest.name);
+  const [reason, message] = explain(record);
+  return {
+    role,
+    epoch,
+    primaryClusterId: clusterId,
+    reason,
+    message,
+    ...(applied && { appliedPoint: pointId(applied), appliedTime: rfc3339(applied.timeMs) }),
+    ...(role === "Primary" && manifest !== undefined && { promotedFromPoint: pointId(entryNamed(manifest)) }),
+    ...(divergedPoint !== undefined && { divergedPoint }),
+  };
+}

@@ -275,6 +275,13 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.standby.role
+      name: Role
+      type: string
+    - description: Age of a standby's applied point.
+      jsonPath: .status.standby.appliedTime
+      name: Lag
+      type: date
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -2164,6 +2171,37 @@ spec:
                 x-kubernetes-validations:
                 - message: restoreFrom.time and restoreFrom.id are mutually exclusive
                   rule: '!(has(self.time) && has(self.id))'
+              standby:
+                description: StandbySpec sets the cluster's role among those that
+                  share backup.destination. If unset, the cluster is to be the primary.
+                properties:
+                  enabled:
+                    description: Makes the cluster follow the primary's backups and
+                      refuse clients. A new cluster then ignores restoreFrom. The
+                      roles are swapped once it is true on the primary and false on
+                      a standby.
+                    type: boolean
+                  failoverFromEpoch:
+                    description: Promotes this standby without the primary, and so
+                      without the writes that it has not received. Set it to status.standby.epoch.
+                      It has no effect in any other epoch.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  sourceClusterId:
+                    description: ID of the cluster that a new standby follows. Needed
+                      only if unrelated clusters have written to backup.destination.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                required:
+                - enabled
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .failoverFromEpoch
+                  message: 'standby.failoverFromEpoch requires enabled: false; remove
+                    it to make this cluster a standby'
+                  rule: '!has(self.failoverFromEpoch) || !self.enabled'
               stores:
                 description: StoresSpec configures the stores.
                 properties:
@@ -2889,6 +2927,14 @@ spec:
               message: 'restoreFrom requires a PD of the cluster''s own: remove pd.cluster,
                 or create the cluster empty and run rheactl restore'
               rule: '!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)'
+            - fieldPath: .standby
+              message: 'standby needs backup.destination: set it to the location and
+                key that the primary uses'
+              rule: '!has(self.standby) || has(self.backup)'
+            - fieldPath: .standby
+              message: 'standby requires a PD of the cluster''s own: create the cluster
+                without pd.cluster'
+              rule: '!has(self.standby) || !has(self.pd) || !has(self.pd.cluster)'
           status:
             default:
               observedGeneration: -1
@@ -3000,7 +3046,7 @@ spec:
               conditions:
                 description: Current conditions. Ready, Reconciling and Stalled follow
                   kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread,
-                  BackupHealthy and Restored.
+                  BackupHealthy, Restored and Primary.
                 items:
                   description: Condition describes one aspect of the cluster's state
                     and when it last changed.
@@ -3269,6 +3315,49 @@ spec:
                 - ordinal
                 - attempts
                 - startedAt
+                type: object
+              standby:
+                description: StandbyStatus is the role of a cluster that is or has
+                  a standby. The Primary condition explains it.
+                properties:
+                  appliedPoint:
+                    description: ID of the last restore point that a standby has applied
+                      completely.
+                    type: string
+                  appliedTime:
+                    description: When the primary took that point.
+                    format: date-time
+                    type: string
+                  divergedPoint:
+                    description: ID of the restore point with this former primary's
+                      last writes, which the failover left out.
+                    type: string
+                  epoch:
+                    description: Rises with each switchover and failover.
+                    format: int64
+                    type: integer
+                  lagSeconds:
+                    description: Age of that point when this status was written.
+                    format: int64
+                    type: integer
+                  primaryClusterId:
+                    description: ID of the primary in this epoch.
+                    format: int64
+                    type: integer
+                  promotedFromPoint:
+                    description: ID of the restore point at which this cluster became
+                      the primary.
+                    type: string
+                  role:
+                    description: Only a Primary serves clients. Fenced is a former
+                      primary after a failover. Unset until a new standby has joined.
+                    enum:
+                    - Primary
+                    - Demoting
+                    - Standby
+                    - Promoting
+                    - Fenced
+                    type: string
                 type: object
               stores:
                 description: Status of each store.
@@ -4570,4 +4659,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 8b0e7abd2b1a15d23046e16be45da810c3ee32f1ea704a0f8327b58b875a7d97
+# checksum: f43fa286da8cba569ac0a2812263402985462d7e0b57d5746506b57ba75fd62c

@@ -69,6 +69,13 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Role
+          type: string
+          jsonPath: .status.standby.role
+        - name: Lag
+          type: date
+          description: Age of a standby's applied point.
+          jsonPath: .status.standby.appliedTime
       schema:
         openAPIV3Schema:
           description: RheaCluster is a Rhea cluster, made up of a placement driver (PD) and stores.
@@ -143,6 +150,12 @@ spec:
                 - rule: "!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)"
                   message: "restoreFrom requires a PD of the cluster's own: remove pd.cluster, or create the cluster empty and run rheactl restore"
                   fieldPath: .restoreFrom
+                - rule: "!has(self.standby) || has(self.backup)"
+                  message: "standby needs backup.destination: set it to the location and key that the primary uses"
+                  fieldPath: .standby
+                - rule: "!has(self.standby) || !has(self.pd) || !has(self.pd.cluster)"
+                  message: "standby requires a PD of the cluster's own: create the cluster without pd.cluster"
+                  fieldPath: .standby
               properties:
                 version:
                   description: Tag of the operator's image to run. Mutually exclusive with image. If neither is set, a new cluster takes the operator's image and keeps it when the operator is upgraded.
@@ -1288,6 +1301,28 @@ spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       properties: *pod-template-properties
+                standby:
+                  description: StandbySpec sets the cluster's role among those that share backup.destination. If unset, the cluster is to be the primary.
+                  type: object
+                  required: [enabled]
+                  x-kubernetes-validations:
+                    - rule: "!has(self.failoverFromEpoch) || !self.enabled"
+                      message: "standby.failoverFromEpoch requires enabled: false; remove it to make this cluster a standby"
+                      fieldPath: .failoverFromEpoch
+                  properties:
+                    enabled:
+                      description: Makes the cluster follow the primary's backups and refuse clients. A new cluster then ignores restoreFrom. The roles are swapped once it is true on the primary and false on a standby.
+                      type: boolean
+                    sourceClusterId:
+                      description: ID of the cluster that a new standby follows. Needed only if unrelated clusters have written to backup.destination.
+                      type: integer
+                      format: int64
+                      minimum: 1
+                    failoverFromEpoch:
+                      description: Promotes this standby without the primary, and so without the writes that it has not received. Set it to status.standby.epoch. It has no effect in any other epoch.
+                      type: integer
+                      format: int64
+                      minimum: 1
             status:
               description: RheaClusterStatus is the most recently observed state of the cluster. Read-only.
               type: object
@@ -1298,7 +1333,7 @@ spec:
                   type: integer
                   format: int64
                 conditions:
-                  description: Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy and Restored.
+                  description: Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy, Restored and Primary.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -1572,6 +1607,39 @@ spec:
                       description: When a backup was last read back and verified.
                       type: string
                       format: date-time
+                standby:
+                  description: StandbyStatus is the role of a cluster that is or has a standby. The Primary condition explains it.
+                  type: object
+                  properties:
+                    role:
+                      description: Only a Primary serves clients. Fenced is a former primary after a failover. Unset until a new standby has joined.
+                      type: string
+                      enum: [Primary, Demoting, Standby, Promoting, Fenced]
+                    epoch:
+                      description: Rises with each switchover and failover.
+                      type: integer
+                      format: int64
+                    primaryClusterId:
+                      description: ID of the primary in this epoch.
+                      type: integer
+                      format: int64
+                    appliedPoint:
+                      description: ID of the last restore point that a standby has applied completely.
+                      type: string
+                    appliedTime:
+                      description: When the primary took that point.
+                      type: string
+                      format: date-time
+                    lagSeconds:
+                      description: Age of that point when this status was written.
+                      type: integer
+                      format: int64
+                    promotedFromPoint:
+                      description: ID of the restore point at which this cluster became the primary.
+                      type: string
+                    divergedPoint:
+                      description: ID of the restore point with this former primary's last writes, which the failover left out.
+                      type: string
                 certificates:
                   description: CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled.
                   type: object

@@ -34,7 +34,7 @@ export interface Page<Row> {
 }
 
 export interface Health {
-  readonly level: "Healthy" | "Degraded" | "Disk full" | "Unavailable" | "Unknown";
+  readonly level: "Healthy" | "Standby" | "Degraded" | "Disk full" | "Unavailable" | "Unknown";
   readonly problems: readonly { readonly message: string; readonly command?: Command }[];
 }
 
@@ -82,6 +82,7 @@ export interface OperatorStatus {
     readonly latestRestorableTime?: string;
     readonly lastVerifiedTime?: string;
   };
+  readonly standby?: { readonly role?: string; readonly epoch?: number; readonly appliedTime?: string };
 }
 
 /** The operator's status, or the reason why there is none. */

@@ -80,6 +80,9 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   // promtool's clock starts at 0.
   RheaBackupNotVerified: { firing: [{ [VERIFIED]: 0 }, { [VERIFIED]: -DAY }], quiet: [{ [VERIFIED]: -DAY / 4 }] },
   RheaBackupFailing: threshold(cluster("rhea_cluster_backup_failing"), 1, "0+0x60 1+0x10"),
+  RheaStandbyLagging: threshold(cluster("rhea_cluster_standby_applied_timestamp_seconds"), 3_000, "1+60"),
+  RheaSwitchoverStuck: threshold(cluster("rhea_cluster_standby_switchover_pending"), 1, "0+0x65 1+0x5"),
+  RheaClusterFenced: threshold(cluster("rhea_cluster_standby_fenced"), 1, 0),
   RheaServerCertificateExpires: expiry("certificate", 7 * DAY),
   RheaServerCaExpires: expiry("ca", 30 * DAY),
   RheaCertificateExpires: threshold(cluster("rhea_cluster_certificate_expiry_seconds"), 6 * DAY, 8 * DAY),

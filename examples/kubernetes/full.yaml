@@ -258,3 +258,7 @@ spec:
         annotations: { example.com/owner: platform }
       spec:
         nodeSelector: { kubernetes.io/os: linux }
+  standby:
+    enabled: false # true follows the cluster that archives to backup.destination
+    sourceClusterId: 123456789
+    failoverFromEpoch: 1 # only to promote a standby whose primary is gone

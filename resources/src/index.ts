@@ -40,6 +40,7 @@ export {
   type RheaClusterSpec,
   type RheaClusterStatus,
   type StorageSpec,
+  type StandbyStatus,
   type StoreStatus,
   type StoresSpec,
   type Toleration,
@@ -78,3 +79,4 @@ export { isMap, issueAt, labelOf, readManifests, ruleIssues, textAt } from "./ap
 export { quantityBytes, quantityValue } from "./api/quantity.js";
 export { brokenRules, valueAt } from "./api/rules.js";
 export { dataSchemaIssues, keyspaceSchemaIssues, schemaIssues, storeSchemaIssues } from "./api/schema-check.js";
+export { describeStandby } from "./api/standby-text.js";

@@ -83,6 +83,24 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has a failing backup agent. See its BackupHealthy condition." | quote }}
+        - alert: RheaStandbyLagging
+          expr: time() - rhea_cluster_standby_applied_timestamp_seconds > 120
+          for: 5m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} is {{ $value | humanizeDuration }} behind its primary. See its Primary condition." | quote }}
+        - alert: RheaSwitchoverStuck
+          expr: rhea_cluster_standby_switchover_pending == 1
+          for: 10m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has not reached the role that spec.standby asks for. See its Primary condition." | quote }}
+        - alert: RheaClusterFenced
+          expr: rhea_cluster_standby_fenced == 1
+          for: 1m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} was superseded by a failover, and neither serves nor follows. See its Primary condition." | quote }}
         - alert: RheaCertificateExpires
           expr: rhea_cluster_certificate_expiry_seconds < 7 * 86400
           for: 1h

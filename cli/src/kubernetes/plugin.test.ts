@@ -246,6 +246,14 @@ describe("kubectl rhea", () => {
     );
   });
 
+  it("shows a standby's lag instead of its backups", async () => {
+    const standby = { role: "Standby", epoch: 2, appliedPoint: "p7", lagSeconds: 4 };
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { backup: { destination: "s3://b" }, standby } });
+    const { out } = await plugin(["status", "demo"]);
+    assert.match(out, /role: Standby, epoch 2, 4s behind at point p7/);
+    assert.doesNotMatch(out, /no restore point/);
+  });
+
   it("says that a change has not been seen yet", async () => {
     Object.assign(objects["rheaclusters"]?.[0]?.metadata ?? {}, { generation: 3 });
     assert.match((await plugin(["status", "demo"])).out, /has not seen the last change/);

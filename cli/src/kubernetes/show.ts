@@ -1,6 +1,7 @@
 /** `kubectl rhea status`, `plan` and `explain`. They read only Kubernetes, so they work while the cluster is down. */
 import type { Condition, RheaStore, StoreStatus } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
+import { describeStandby } from "@rhea/resources";
 import { printText } from "../commands/context.js";
 import { durationText, renderDocument, renderTable, write } from "../output.js";
 import {
@@ -38,7 +39,10 @@ export async function showStatus({ kube, cli, output, wallMs }: PluginContext, n
   if (certificates?.nextExpiryAt !== undefined) {
     await write(cli.stdout, `certificates: the next expires in ${untilText(certificates.nextExpiryAt, wallMs)}\n`);
   }
-  if (cluster.status.backup !== undefined) await write(cli.stdout, backupLine(cluster.status.backup, wallMs));
+  const { backup, standby } = cluster.status;
+  const isPrimary = standby === undefined || standby.role === "Primary";
+  if (backup !== undefined && isPrimary) await write(cli.stdout, backupLine(backup, wallMs));
+  if (standby !== undefined) await write(cli.stdout, `${describeStandby(standby)}\n`);
   for (const { object, reason, since } of blocked) {
     await write(cli.stdout, `blocked: ${object}: ${reason} (for ${sinceText(since, wallMs)})\n`);
   }

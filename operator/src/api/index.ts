@@ -30,6 +30,7 @@ export {
   STORE_KIND,
   clusterNamespaceOf,
   dataDocuments,
+  describeStandby,
   isCrossNamespace,
   keyspaceNameOf,
   namespaceProblem,
@@ -60,5 +61,6 @@ export {
   type RheaStore,
   type RheaStoreSpec,
   type RheaStoreStatus,
+  type StandbyStatus,
   type StoreStatus,
 } from "@rhea/resources";

@@ -26,7 +26,13 @@ const RESTORE = {
   "scratch-dir": "the volume tmp in podTemplate",
 };
 const FIELDS: Readonly<Record<Subject, typeof COMMON>> = {
-  backup: COMMON,
+  backup: {
+    ...COMMON,
+    standby: "standby.enabled: true",
+    "source-cluster": "standby.sourceClusterId",
+    "failover-from-epoch": "standby.failoverFromEpoch",
+    "scratch-dir": "the volume tmp in backup.podTemplate",
+  },
   keyspace: { ...RESTORE, keyspace: "restoreFrom.keyspace", as: "metadata.name" },
   cluster: {
     ...RESTORE,

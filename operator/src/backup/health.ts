@@ -3,6 +3,7 @@
  * backup run` process that archives continuously. Pure.
  */
 import type { BackupLocation, ClusterBackupStatus } from "../api/index.js";
+import type { AgentReport } from "./agent-report.js";
 import { nameFields } from "./field-names.js";
 import type { JobState } from "./job-state.js";
 import type { BackupCondition, Gate } from "./restore-gate.js";
@@ -11,41 +12,11 @@ import type { BackupCondition, Gate } from "./restore-gate.js";
  * An idle cluster gets a restore point once a minute. The chart's alerts use the same limits. On Kubernetes the report
  * for the status may itself be a minute old (sync-backup.ts), which this must allow for.
  */
-const MAX_POINT_AGE_MS = 5 * 60_000;
+export const MAX_POINT_AGE_MS = 5 * 60_000;
 const MAX_VERIFICATION_AGE_MS = 24 * 3_600_000;
-const MAX_ERROR_LENGTH = 600;
-const TIMES = ["earliestRestorableTime", "latestRestorableTime", "lastBaseTime", "lastVerifiedTime"] as const;
-
-/** The agent's `/status`. */
-export type AgentReport = Omit<ClusterBackupStatus, "destination"> & {
-  readonly error?: string;
-  readonly warning?: string;
-  readonly completedRounds?: number;
-};
 
 /** Whether the writes before a suspension have reached the destination. */
 export type LastPoint = "pending" | "archived" | "missing";
-
-/**
- * Keeps only what the CRD accepts: the agent may be of another version, and one rejected field would block the whole
- * status.
- */
-export function parseAgentReport(body: unknown): AgentReport {
-  const fields = (body ?? {}) as Readonly<Record<string, unknown>>;
-  const times = TIMES.flatMap((key) => {
-    const value = fields[key];
-    const isTime =
-      typeof value === "string" && /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(value) && !Number.isNaN(Date.parse(value));
-    return isTime ? [[key, new Date(value).toISOString()] as const] : [];
-  });
-  const { error, warning, completedRounds } = fields;
-  return {
-    ...Object.fromEntries(times),
-    ...(typeof completedRounds === "number" ? { completedRounds } : {}),
-    ...(typeof error === "string" ? { error: error.slice(0, MAX_ERROR_LENGTH) } : {}),
-    ...(typeof warning === "string" ? { warning: warning.slice(0, MAX_ERROR_LENGTH) } : {}),
-  };
-}
 
 interface BackupHealthInput {
   readonly location: BackupLocation;
@@ -62,15 +33,22 @@ interface BackupHealthInput {
 
 /**
  * While the agent does not answer, the times of the previous status (`before`) are kept, since its backups can still be
- * restored. They are dropped if the destination has changed.
+ * restored. They are dropped if the destination has changed, or the cluster has become a standby.
  */
 export function backupHealth(input: BackupHealthInput): { status: ClusterBackupStatus; condition: BackupCondition } {
   const { s3, directory } = input.location;
   const destination = (s3 === undefined ? [directory?.path, directory?.claimName] : [s3.url, s3.endpoint])
     .filter(Boolean)
     .join(" on ");
-  const { error: _error, warning: _warning, completedRounds: _rounds, ...times } = input.report ?? {};
-  const status = { ...(input.before?.destination === destination ? input.before : {}), destination, ...times };
+  const {
+    error: _error,
+    warning: _warning,
+    completedRounds: _rounds,
+    standby: _standby,
+    ...times
+  } = input.report ?? {};
+  const kept = input.before?.destination === destination ? input.before : {};
+  const status = input.gate === "standby" ? { destination } : { ...kept, destination, ...times };
   const [conditionStatus, reason, message] = classifyHealth(input, status);
   return {
     status,
@@ -95,6 +73,7 @@ function classifyHealth(
       "the cluster is suspended, but its last writes may not be archived: keep its volumes, or set suspend to false until the backup is healthy",
     ];
   if (isSuspended) return ["Unknown", "Suspended", "the cluster is suspended"];
+  if (gate === "standby") return ["Unknown", "Standby", "only the primary takes backups"];
   if (gate !== "open") return ["Unknown", "WaitingForRestore", "backups start after the restore"];
   if ("why" in agent) return ["False", "AgentFailed", agent.why];
   if (report?.error !== undefined) return ["False", "BackupFailed", report.error];

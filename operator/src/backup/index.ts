@@ -3,7 +3,8 @@
  * observations go in, and `rheactl` commands and conditions come out. The platforms run the commands; the operator
  * itself never opens a backup.
  */
-export { backupHealth, parseAgentReport, type AgentReport, type LastPoint } from "./health.js";
+export { parseAgentReport, type AgentReport } from "./agent-report.js";
+export { backupHealth, type LastPoint } from "./health.js";
 export {
   describeFailure,
   describeRestore,
@@ -21,6 +22,15 @@ export {
   onDemandJob,
   secretProblem,
   startsClosed,
+  startsFromBackups,
   type Job,
 } from "./jobs.js";
-export { gateOf, restoredCondition, withBackupConditions, type BackupCondition, type Gate } from "./restore-gate.js";
+export {
+  gateOf,
+  isRoleSettled,
+  restoredCondition,
+  withBackupConditions,
+  type BackupCondition,
+  type Gate,
+} from "./restore-gate.js";
+export { standbyHealth, type StandbyHealth } from "./standby.js";

@@ -55,6 +55,8 @@ export function describeFailure(output: string, exit: string): string {
   const start = lines.findLastIndex((line) => /^error\b/.test(line));
   const cause = start < 0 ? [exit, lines.at(-1)].filter(Boolean).join(": ") : lines.slice(start).join(" ");
   if (cause.includes("unknown option '--bootstrap")) return NO_BOOTSTRAP;
+  if (/unknown option '--(standby|failover-from-epoch)/.test(cause))
+    return "this version of Rhea has no spec.standby: upgrade the cluster with spec.version or spec.image";
   if (/unknown command/.test(cause))
     return "this version of Rhea has no backups: upgrade the cluster with spec.version or spec.image";
   return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);

@@ -31,8 +31,8 @@ const COMMANDS = {
   restore: ["restore", "--yes", "--skip-if-restored", "--progress"],
 } as const;
 
-/** Archives continuously. */
-export function agentJob(backup: BackupSpec): Job {
+/** Archives continuously, or follows the archive while its cluster is a standby. */
+export function agentJob(backup: BackupSpec, standby?: RheaClusterSpec["standby"]): Job {
   const { destination, schedule, retention, resources, podTemplate } = backup;
   return {
     kind: "agent",
@@ -44,6 +44,10 @@ export function agentJob(backup: BackupSpec): Job {
         "full-bases": backup.fullBases === true || undefined,
         "verify-interval": backup.verifyInterval,
         "full-verify-interval": backup.fullVerifyInterval,
+        standby: standby?.enabled === true || undefined,
+        // It only selects whom to join, and a primary's image may not know the flag.
+        "source-cluster": standby?.enabled === true ? standby.sourceClusterId : undefined,
+        "failover-from-epoch": standby?.failoverFromEpoch,
       }),
     },
     ...defined({ resources, podTemplate }),
@@ -61,6 +65,11 @@ export function onDemandJob(backup: BackupSpec): Job {
  */
 export function startsClosed({ backup, restoreFrom, pd }: RheaClusterSpec): boolean {
   return (restoreFrom ?? backup) !== undefined && pd?.cluster === undefined;
+}
+
+/** Whether a new cluster takes its data from backups, by a restore or as a standby. */
+export function startsFromBackups({ restoreFrom, standby }: RheaClusterSpec): boolean {
+  return restoreFrom !== undefined || standby?.enabled === true;
 }
 
 /** Opens a new cluster. Without `restoreFrom`, it only checks that no former cluster has left backups. */

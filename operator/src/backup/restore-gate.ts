@@ -17,9 +17,10 @@ export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "me
 /**
  * `closed`: a new cluster waits for its first data. `manual`: a user's `rheactl restore` has closed a cluster that was
  * open, and the operator must not interfere. `unknown`: the cluster may have started closed, and PD has not said yet.
- * `incomplete`: the gate opened before the restore finished, for example because PD was rebuilt.
+ * `incomplete`: the gate opened before the restore finished, for example because PD was rebuilt. `standby`: the
+ * backup agent has closed it, or is about to take it over from a new cluster, and only the agent may open it.
  */
-export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete";
+export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete" | "standby";
 
 /**
  * The fields of `restoreFrom` that select a fixed source. If one stays set, a second restore would miss the backups
@@ -28,10 +29,20 @@ export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete";
 const PINNING_FIELDS = ["source", "sourceClusterId", "time", "id"] as const;
 /** The stored message is cut at this text, so after a rewording the old advice would stay in it for good. */
 const PINNING_ADVICE = "; so that a later restore takes this cluster's newest backup, remove ";
-/** The reasons of a Restored condition that need a person. */
-const STALLED_REASONS = ["RestoreFailed", "RestoreIncomplete", "AwaitingRestore", "BackupsExist", "CheckFailed"];
+/** The reasons of a Restored or Primary condition that need a person. */
+const STALLED_REASONS = [
+  "RestoreFailed",
+  "RestoreIncomplete",
+  "AwaitingRestore",
+  "BackupsExist",
+  "CheckFailed",
+  "Failed",
+  "AgentFailed",
+  "Superseded",
+  "BackupRequired",
+];
 
-/** Derives the gate's state from PD's view or, without a view, from the last Restored condition. */
+/** Derives the gate's state from PD's view or, without a view, from the last Restored and Primary conditions. */
 export function gateOf(
   spec: RheaClusterSpec,
   conditions: readonly BackupCondition[] = [],
@@ -39,8 +50,13 @@ export function gateOf(
 ): Gate {
   const { status, reason } = conditions.find(({ type }) => type === "Restored") ?? {};
   const wasPending = spec.restoreFrom !== undefined && status === "False" && reason !== "ManualRestore";
+  const wantsStandby = spec.standby?.enabled === true;
+  if (view?.restoreGate === "closed" && wantsStandby) return "standby";
   if (view?.isBootstrapped === true)
     return view.restoreGate ?? (wasPending && view.restoredFrom === undefined ? "incomplete" : "open");
+  const primary = conditions.find(({ type }) => type === "Primary");
+  if (primary !== undefined) return primary.status === "True" ? "open" : "standby";
+  if (wantsStandby) return "unknown";
   if (reason === "RestoreIncomplete") return "incomplete";
   if (status === "False") return reason === "ManualRestore" ? "manual" : "closed";
   const isNew = status === "Unknown" || (view !== undefined && view.recordsLost === undefined);
@@ -78,6 +94,8 @@ export function restoredCondition(
   if (gate === "closed") return condition("False", ...whyClosed(spec, problemOf(job, "cluster")));
   if (spec.restoreFrom === undefined) return undefined;
   const before = conditions.find(({ type }) => type === "Restored");
+  if (gate === "standby")
+    return before?.status === "True" ? condition("True", before.reason, before.message) : undefined;
   const [reason, message] = outcomeOf(job, before, view?.restoredFrom);
   return condition("True", reason, message + pinningAdvice(spec));
 }
@@ -126,20 +144,32 @@ function pinningAdvice({ backup, restoreFrom }: RheaClusterSpec): string {
   return PINNING_ADVICE + fields.map((field) => `restoreFrom.${field}`).join(", ");
 }
 
-/** Adds the conditions. An unfinished restore withholds Ready; a failing backup does not, since the cluster serves. */
+/** False while a cluster changes its role, or a standby does not keep up. */
+export function isRoleSettled(conditions: readonly (BackupCondition | undefined)[] = []): boolean {
+  const primary = conditions.find((each) => each?.type === "Primary");
+  return primary === undefined || ["Serving", "Following", "Suspended"].includes(primary.reason);
+}
+
+/**
+ * Adds the conditions. An unfinished restore or change of role withholds Ready; a failing backup does not, since the
+ * cluster serves. A standby that follows is Ready, but not Available.
+ */
 export function withBackupConditions(plan: Plan, added: readonly (BackupCondition | undefined)[]): Plan {
   const { conditions, observedGeneration } = plan.status;
   const restore = added.find((each) => each?.type === "Restored" && each.status === "False");
+  const cause = restore ?? added.find((each) => each?.type === "Primary");
   const isHealthy = conditions.some(({ type, status }) => type === "Ready" && status === "True");
-  const overrides: Record<string, Condition["status"]> = { Available: "False" };
-  if (STALLED_REASONS.includes(restore?.reason ?? ""))
+  const overrides: Record<string, Condition["status"]> = cause?.status === "False" ? { Available: "False" } : {};
+  // An agent also fails because its cluster is starting or has an outage, which the plan explains better.
+  if (STALLED_REASONS.includes(cause?.reason ?? "") && (restore !== undefined || isHealthy))
     Object.assign(overrides, { Ready: "False", Stalled: "True", Reconciling: "False" });
-  else if (isHealthy) Object.assign(overrides, { Ready: "False", Reconciling: "True" });
+  else if (isHealthy && (restore !== undefined || !isRoleSettled(added)))
+    Object.assign(overrides, { Ready: "False", Reconciling: "True" });
   const own = conditions.map((condition) => {
     const status = overrides[condition.type];
-    return restore === undefined || status === undefined
+    return cause === undefined || status === undefined
       ? condition
-      : { ...condition, status, reason: restore.reason, message: restore.message };
+      : { ...condition, status, reason: cause.reason, message: cause.message };
   });
   const others = added.flatMap((each) => (each === undefined ? [] : [{ ...each, observedGeneration }]));
   return { ...plan, status: { ...plan.status, conditions: [...own, ...others] } };

@@ -261,8 +261,9 @@ export interface PdView {
   readonly featureLevel?: number;
   /**
    * The cluster refuses clients until a restore has finished: `closed` since its creation, or by a `manual` restore.
+   * With `standby`, it refuses them until it is promoted.
    */
-  readonly restoreGate?: "closed" | "manual";
+  readonly restoreGate?: "closed" | "manual" | "standby";
   /** The point of the last restore, if that finished. */
   readonly restoredFrom?: string;
   /** The evidence that PD has lost its data. The view then lists only PD's members. */

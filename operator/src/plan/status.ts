@@ -29,6 +29,7 @@ export interface PlannedStatus {
   readonly plan: readonly PlannedAction[];
   /** Added by the platform. */
   readonly backup?: NonNullable<RheaClusterStatus["backup"]>;
+  readonly standby?: NonNullable<RheaClusterStatus["standby"]>;
   /** The image of all processes; absent while they differ. */
   readonly image?: string;
   readonly autoscale?: { readonly wantedStores: number; readonly regionsPerStore?: number; readonly message: string };

@@ -10,6 +10,7 @@ import type { Admin } from "@rhea/client";
 import {
   CLUSTER_SETTINGS,
   PeerRole,
+  STANDBY_GATE,
   StepKind,
   StoreState,
   describeSlowCause,
@@ -65,6 +66,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
     featureLevel: info.featureLevel,
     ...(info.restoredFrom ? { restoredFrom: info.restoredFrom } : {}),
     ...(info.restore ? { restoreGate: info.restore.atBootstrap ? ("closed" as const) : ("manual" as const) } : {}),
+    ...(info.restore?.backup === STANDBY_GATE ? { restoreGate: "standby" as const } : {}),
     ...(recordsLost === undefined ? {} : { recordsLost }),
     ...(isPartial ? { isPartial: true as const } : {}),
     members: info.members.map(({ memberId, name, leader, voter, healthy, silentMs }) => ({

@@ -13,7 +13,7 @@ export interface PdPodInput extends PodInput {
   readonly isInitialised: boolean;
   /** A new cluster starts closed to clients, if its image can do that. */
   readonly awaitsRestore?: boolean;
-  /** The spec has `restoreFrom`, so an image that cannot start closed must not start a new cluster at all. */
+  /** Its data comes from backups, so an image that cannot start closed must not start a new cluster at all. */
   readonly requiresRestore?: boolean;
   /** Names of the other members. */
   readonly others: readonly string[];

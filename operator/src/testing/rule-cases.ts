@@ -98,6 +98,7 @@ const BUCKET = { s3: { url: "s3://backups/demo" } };
 const withKmsKey = (algorithm: string) => ({
   s3: { ...BUCKET.s3, serverSideEncryption: { algorithm, kmsKeyId: "k" } },
 });
+const withStandby = (standby: object) => ({ backup: { destination: BUCKET }, standby });
 const TWO_POINTS = { time: "2026-05-01T12:00:00Z", id: "a" };
 
 const SPECS: Rows = [
@@ -128,6 +129,11 @@ const SPECS: Rows = [
   ["a restore from nowhere", undefined, { restoreFrom: {} }, "restoreFrom needs a source"],
   ["a restore of two points", undefined, { restoreFrom: { source: BUCKET, ...TWO_POINTS } }, "mutually exclusive"],
   ["a restore of a guest", undefined, { pd: { cluster: "host" }, restoreFrom: { source: BUCKET } }, "requires a PD"],
+  ["a demotion", {}, { ...withStandby({ enabled: true }), restoreFrom: { ifExists: true } }, ACCEPTED],
+  ["a failover", undefined, withStandby({ enabled: false, failoverFromEpoch: 1 }), ACCEPTED],
+  ["a failover to a standby", undefined, withStandby({ enabled: true, failoverFromEpoch: 1 }), "requires enabled"],
+  ["a standby of nothing", undefined, { standby: { enabled: true } }, "standby needs backup"],
+  ["a guest as standby", undefined, { ...withStandby({ enabled: true }), pd: { cluster: "host" } }, "requires a PD"],
   ["added metadata", undefined, everywhere({ labels: { "a.b/c": "" }, annotations: { d: "e f" } }), ACCEPTED],
   ["a reserved label", undefined, everywhere({ labels: { "app.kubernetes.io/name": "a" } }), "label keys must"],
   ["a reserved annotation", undefined, everywhere({ annotations: { "rheakv.io/a": "" } }), "annotation keys must"],

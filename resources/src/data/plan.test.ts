@@ -58,6 +58,25 @@ describe("the RheaData planner", () => {
     assert.equal(values.get(".rheadata/app/sub/"), undefined);
   });
 
+  it("takes an object over from the manager that it succeeds, but only by applying", () => {
+    apply(declare({ a: "1" }));
+    const successor = { manager: "west", succeeds: (manager: string) => manager === "operator" };
+    assert.match(apply(declare({ a: "1" }), { ...successor, succeeds: () => false }), /^Blocked/);
+    assert.match(apply(release(true), successor), /^Blocked/);
+    assert.equal(apply(declare({ a: "1" }), successor), "unchanged");
+    assert.equal(apply(release(true), successor), "1 deleted");
+  });
+
+  it("keeps reported drift through a takeover, unless the declaration differs", () => {
+    const reported = (a: string) => declare({ a }, { driftPolicy: "Report" });
+    const successor = { manager: "west", succeeds: () => true, keepsDrift: true };
+    apply(reported("1"));
+    put("app/a", "edited");
+    assert.equal(apply(reported("1"), successor), "unchanged");
+    assert.equal(apply(reported("1"), { manager: "west" }), 'uncorrected drift of "app/a"');
+    assert.equal(apply(reported("2"), { ...successor, manager: "east" }), "1 updated");
+  });
+
   it("writes nothing for settled objects that share a directory", () => {
     for (const name of ["b", "a"]) apply(declare({ [name]: "1" }), { name });
     for (const name of ["b", "a"]) assert.equal(transaction(declare({ [name]: "1" }), { name }, "new salt"), undefined);

@@ -42,6 +42,10 @@ export interface Applier extends DataRef {
   readonly manager: string;
   /** Takes the object over from any other manager. It never takes keys from another object. */
   readonly isForced?: boolean | undefined;
+  /** Selects the managers, besides rheactl, from which applying takes the object over. */
+  readonly succeeds?: ((manager: string) => boolean) | undefined;
+  /** With `driftPolicy: Report`, another manager or generation alone does not overwrite drift. */
+  readonly keepsDrift?: boolean;
 }
 
 /** Safe to print: it lacks the values that are, or may be, from a Secret. */
@@ -124,7 +128,8 @@ export function planData(input: PlanInput): DataPlan | Refusal {
   const isReportOnly = desired.kind === "apply" && desired.driftPolicy === "Report";
   if (isApplied && (changes.length === 0 || isReportOnly)) return { ...plan, transaction: undefined };
   records.set(inventoryKey(applier), encodeRecord({ ...next, sequence: next.sequence + 1 }));
-  return checkSize(state, records) ?? { ...plan, transaction: transactionOf(state, records, changes) };
+  const made = isReportOnly && applier.keepsDrift === true && next.digest === inventory?.digest ? [] : changes;
+  return checkSize(state, records) ?? { ...plan, changes: made, transaction: transactionOf(state, records, made) };
 }
 
 function ownerOf({ claims }: State, key: string): Claim | undefined {
@@ -137,8 +142,9 @@ function findManagerConflict({ applier, desired, inventory }: State): Refusal | 
   if (manager === applier.manager || applier.isForced === true) return undefined;
   if (desired.kind === "release" && desired.lacksGrant === true)
     return refusal("Blocked", `RheaData ${applier.name} has no grant for its prefix, and owns no keys there`);
-  // Only applying takes over from rheactl. An object that was never applied must not delete rheactl's keys.
-  if (manager === "" || (manager === CLI_MANAGER && desired.kind === "apply")) return undefined;
+  // Only applying takes over. An object that was never applied must not delete its predecessor's keys.
+  const isPredecessor = manager === CLI_MANAGER || applier.succeeds?.(manager) === true;
+  if (manager === "" || (isPredecessor && desired.kind === "apply")) return undefined;
   return refusal(
     "Blocked",
     `RheaData ${applier.name} with this prefix is managed by ${manager}: change or delete it there`,

@@ -1,4 +1,4 @@
-import { KEYSPACE_SETTINGS, KeyspaceState, type Admin, type KeyspaceInfo } from "@rhea/client";
+import { KEYSPACE_SETTINGS, KeyspaceState, STANDBY_GATE, type Admin, type KeyspaceInfo } from "@rhea/client";
 import type { KeyspaceRow, Keyspaces, TenantUsage } from "../../api.js";
 import type { RegionSummary } from "../../cluster/regions.js";
 import { Cached, waitBriefly } from "../cached.js";
@@ -59,7 +59,7 @@ export class KeyspacesView {
     this.#command = command;
   }
 
-  async render({ regions }: Snapshot, monitor: Monitor, query: URLSearchParams): Promise<Keyspaces> {
+  async render({ regions, info }: Snapshot, monitor: Monitor, query: URLSearchParams): Promise<Keyspaces> {
     const score = choiceParam(query, "sort", SCORES);
     const indexes = new Map<number, number>();
     for (const { regionId, indexBytes } of (monitor.stores.value ?? []).flatMap(({ stats }) => stats?.keyspaces ?? []))
@@ -82,10 +82,12 @@ export class KeyspacesView {
       .sort((a, b) => score(b) - score(a));
     const page = paginate(matching, query, PAGE_SIZE);
     const intervalMs = Math.max(DESCRIBE_MS.min, DESCRIBE_MS.perRow * page.rows.length);
-    await waitBriefly(page.rows.map(({ name }) => this.#description(name).refresh(intervalMs)));
+    // A standby does not load its keyspaces.
+    const isStandby = info.restore?.backup === STANDBY_GATE;
+    if (!isStandby) await waitBriefly(page.rows.map(({ name }) => this.#description(name).refresh(intervalMs)));
     return {
       ...page,
-      rows: page.rows.map((keyspace) => this.#row(keyspace)),
+      rows: page.rows.map((keyspace) => this.#row(keyspace, isStandby)),
       metricsError: monitor.scraper.error,
       create: this.#command("Create a keyspace", "keyspace", "create", "my-app"),
     };
@@ -98,7 +100,7 @@ export class KeyspacesView {
     return cached;
   }
 
-  #row(keyspace: Candidate): KeyspaceRow {
+  #row(keyspace: Candidate, isStandby: boolean): KeyspaceRow {
     const { name, region, usage, indexBytes } = keyspace;
     const description = this.#description(name);
     const info = description.value;
@@ -109,7 +111,7 @@ export class KeyspacesView {
     return {
       name,
       regionId: region.regionId,
-      state: stateOf(keyspace, description),
+      state: isStandby && region.health === "healthy" ? "standby" : stateOf(keyspace, description),
       usage,
       indexBytes,
       reads: region.perSecond.keysRead,

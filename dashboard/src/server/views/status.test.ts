@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
-import type { RegionHealth } from "@rhea/client";
+import { STANDBY_GATE, type RegionHealth } from "@rhea/client";
 import { healthText } from "../../cluster/regions.js";
 import type { Monitor } from "../monitor.js";
 import { region } from "../testing/region.js";
 import { statusView } from "./status.js";
 
-function healthWith(diskFull: boolean) {
+function healthWith(diskFull: boolean, restore?: { backup: string }) {
   const health = healthText(
     { hasQuorum: true, fullyReplicated: true, wantedLearners: 0, diskFull } as RegionHealth,
     null,
   );
   const snapshot = () => ({
-    info: { members: [] },
+    info: { members: [], restore },
     stores: [],
     regions: [region({}), { ...region({}), health }],
     operator: {},
@@ -22,6 +22,11 @@ function healthWith(diskFull: boolean) {
 }
 
 describe("the cluster's health", () => {
+  it("tells a standby from an unfinished restore", () => {
+    assert.deepEqual(healthWith(false, { backup: STANDBY_GATE }), { level: "Standby", problems: [] });
+    assert.equal(healthWith(false, { backup: "p1" }).level, "Unavailable");
+  });
+
   it("is Disk full while a region accepts only deletes", () => {
     const { level, problems } = healthWith(true);
     assert.deepEqual([level, problems.length], ["Disk full", 1]);

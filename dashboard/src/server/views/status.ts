@@ -1,4 +1,5 @@
 /** The header of every view: the cluster's health, and whether PD is reachable. */
+import { STANDBY_GATE } from "@rhea/client";
 import type { Health, RegionState, Status } from "../../api.js";
 import type { CommandBuilder } from "../commands.js";
 import type { Monitor, Snapshot } from "../monitor.js";
@@ -18,9 +19,10 @@ function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
   const underReplicated = regions.length - noQuorum - diskFull - countRegions(snapshot, "healthy");
   const misplaced = regions.filter(({ isolationProblem }) => isolationProblem !== "").length;
   const share = (count: number) => `${count} of ${regions.length}`;
+  const isStandby = info.restore?.backup === STANDBY_GATE;
   const outages = [
     regions.length === 0 && { message: "The cluster has no regions yet: start its stores" },
-    Boolean(info.restore) && { message: "Clients are refused until the restore has finished" },
+    Boolean(info.restore) && !isStandby && { message: "Clients are refused until the restore has finished" },
     noQuorum > 0 && {
       message: `Regions without a quorum: ${share(noQuorum)}. ${ONLY_PD_VIEW}`,
       command: command("If the stores are lost for good, preview a recovery", "recover", "--dry-run"),
@@ -32,14 +34,15 @@ function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
     ...(underReplicated > 0 ? [`Under-replicated regions: ${share(underReplicated)}`] : []),
     ...(misplaced > 0 ? [`Regions that violate the isolation level: ${share(misplaced)}`] : []),
     ...info.members.filter(({ healthy }) => !healthy).map(({ name }) => `PD member ${name} is unreachable`),
-    ...(operator.status?.conditions ?? []).flatMap(({ type, status, message }) => {
+    ...(operator.status?.conditions ?? []).flatMap(({ type, status, reason, message }) => {
+      if (type === "Primary" && reason === "Lagging") return `The standby lags: ${message}`;
       if (type === "BackupHealthy" && status === "False") return `Backups are failing: ${message}`;
       return type === "Stalled" && status === "True" ? `The operator is stalled: ${message}` : [];
     }),
   ];
+  const normal = isStandby ? "Standby" : "Healthy";
   return {
-    level:
-      outages.length > 0 ? "Unavailable" : diskFull > 0 ? "Disk full" : warnings.length > 0 ? "Degraded" : "Healthy",
+    level: outages.length > 0 ? "Unavailable" : diskFull > 0 ? "Disk full" : warnings.length > 0 ? "Degraded" : normal,
     problems: [...outages, ...warnings.map((message) => ({ message }))],
   };
 }

@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import type { ApiError, RangeLabel } from "../../api.js";
 
 const TONES = {
-  good: ["healthy", "up", "serving", "succeeded", "put"],
+  good: ["healthy", "standby", "up", "serving", "succeeded", "put"],
   warn: ["degraded", "under-replicated", "draining", "throttled", "timed-out", "expire"],
   bad: [
     "unavailable",

@@ -12,7 +12,8 @@ import type { ViewProps } from "./view-props.js";
 
 const HEADLINES = {
   Healthy: "All stores are up, and every region is fully replicated",
-  Degraded: "The cluster is serving, but needs attention",
+  Standby: "The cluster is a standby, and refuses clients until it is promoted",
+  Degraded: "The cluster is running, but needs attention",
   "Disk full": "Some writes are refused",
   Unavailable: "Some data is unavailable",
   Unknown: "Health is unknown without current data",
@@ -21,7 +22,7 @@ const HEADLINES = {
 function HealthSummary({ level, problems }: Health) {
   return (
     <section class={`summary ${toneOf(level)}`}>
-      <Icon name={level === "Healthy" ? "ok" : "alert"} />
+      <Icon name={toneOf(level) === "good" ? "ok" : "alert"} />
       <div>
         <h2>{HEADLINES[level]}</h2>
         {problems.map(({ message }) => (
@@ -62,12 +63,18 @@ function Stats({ stores, regions, operator: { status } }: Overview) {
       <Stat label="Disk used" value={bytes(sum("usedBytes"))}>
         {free.length > 0 && `≥ ${bytes(Math.min(...free))} free per store`}
       </Stat>
-      <Stat
-        label="Last backup"
-        value={status ? (status.backup ? ago(status.backup.latestRestorableTime) : "None") : "Unknown"}
-      >
-        {status ? (status.backup ? "Newest restore point" : "Not configured") : "No operator status"}
-      </Stat>
+      {status?.standby && status.standby.role !== "Primary" ? (
+        <Stat label="Applied point" value={ago(status.standby.appliedTime)}>
+          Lag behind the primary
+        </Stat>
+      ) : (
+        <Stat
+          label="Last backup"
+          value={status ? (status.backup ? ago(status.backup.latestRestorableTime) : "None") : "Unknown"}
+        >
+          {status ? (status.backup ? "Newest restore point" : "Not configured") : "No operator status"}
+        </Stat>
+      )}
     </div>
   );
 }
@@ -95,7 +102,7 @@ const IMPACT_COLUMNS: Column<FailureImpact>[] = [
 ];
 
 function Backups({ operator }: { operator: OperatorReport }) {
-  const backup = operator.status?.backup;
+  const { backup, standby } = operator.status ?? {};
   return (
     <Card title="Backups">
       {backup ? (
@@ -104,10 +111,23 @@ function Backups({ operator }: { operator: OperatorReport }) {
           <dd>
             <code>{backup.destination}</code>
           </dd>
-          <dt>Oldest restore point</dt>
-          <dd>{ago(backup.earliestRestorableTime)}</dd>
-          <dt>Verified</dt>
-          <dd>{ago(backup.lastVerifiedTime)}</dd>
+          {standby && (
+            <>
+              <dt>Role</dt>
+              <dd>
+                {standby.role ?? "Not joined yet"}
+                {standby.epoch !== undefined && `, epoch ${standby.epoch}`}
+              </dd>
+            </>
+          )}
+          {(standby === undefined || standby.role === "Primary") && (
+            <>
+              <dt>Oldest restore point</dt>
+              <dd>{ago(backup.earliestRestorableTime)}</dd>
+              <dt>Verified</dt>
+              <dd>{ago(backup.lastVerifiedTime)}</dd>
+            </>
+          )}
         </dl>
       ) : (
         <p class="note">

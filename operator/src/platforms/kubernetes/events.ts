@@ -5,6 +5,7 @@
  * reconcile. The lists are kept only in memory, so a restarted operator may repeat an event.
  */
 import { API_VERSION, KIND } from "../../api/index.js";
+import type { StandbyHealth } from "../../backup/index.js";
 import { defined } from "../../defined.js";
 import {
   describeSlowStores,
@@ -109,6 +110,16 @@ export function recordSlowStoreEvents(context: EventContext, stores: readonly Pd
   if (before.length > 0 && now.length === 0)
     record(context, { type: "Normal", reason: "NoStoreSlow", action: "Observe", note: "no store is slow any more" });
   reconcilerState.slowStores = now;
+}
+
+/** Records a role that differs from the one in the live status. */
+export function recordRoleEvent(context: EventContext, health: StandbyHealth | undefined): void {
+  const role = health?.status.role;
+  if (health === undefined || role === undefined || role === context.objects.object.status?.standby?.role) return;
+  const note = `the role is now ${role}: ${health.condition.message}`;
+  context.deps.logger.log("info", note, { cluster: context.objects.key });
+  const type = role === "Fenced" ? "Warning" : "Normal";
+  record(context, { type, reason: role, action: "ChangeRole", note, isExempt: true });
 }
 
 export function recordVolumesLost(context: EventContext, note: string): void {

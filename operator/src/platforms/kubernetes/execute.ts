@@ -4,7 +4,7 @@
  */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { startsClosed } from "../../backup/index.js";
+import { startsClosed, startsFromBackups } from "../../backup/index.js";
 import { RESOURCES } from "../../kube/index.js";
 import type { Action, MemberRecord, Observed, MemberPlacement } from "../../plan/index.js";
 import {
@@ -107,7 +107,7 @@ async function start(
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);
   const { spec } = objects.object;
-  const restore = { awaitsRestore: startsClosed(spec), requiresRestore: spec.restoreFrom !== undefined };
+  const restore = { awaitsRestore: startsClosed(spec), requiresRestore: startsFromBackups(spec) };
   const hasServed = [...pds, ...stores].some(({ initialised }) => initialised);
   const built =
     component === "store"

@@ -2,7 +2,7 @@
  * The operator's per-cluster Prometheus gauges, set by each reconcile.
  *
  * A value that a reconcile cannot determine, such as the region counts while PD is down, keeps its last value. Series
- * stay until `forget` is called for their cluster, except that `recordBackup` can remove its own.
+ * stay until `forget` is called for their cluster, except that those of backups and standbys can go earlier.
  */
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
@@ -10,7 +10,7 @@ import type { Expiries } from "../../certificates/index.js";
 import type { Plan } from "../../plan/index.js";
 import type { ClusterIdentity } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
-import { createBackupMetrics } from "./backups/metrics.js";
+import { createBackupMetrics, createStandbyMetrics } from "./backups/metrics.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
@@ -48,9 +48,11 @@ export function createPlatformMetrics(registry: Registry) {
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
   const recordBackup = createBackupMetrics(registry);
+  const recordStandby = createStandbyMetrics(registry);
   const { colocated, colocatedPd } = createColocationGauges(registry);
   return {
     recordBackup,
+    recordStandby,
     record(
       { namespace, name }: Cluster,
       storesWanted: number,
@@ -86,6 +88,7 @@ export function createPlatformMetrics(registry: Registry) {
     /** Drops the gauges of a cluster that is gone. */
     forget(namespace: string, name: string): void {
       recordBackup({ namespace, name }, undefined);
+      recordStandby({ namespace, name }, undefined);
       for (const each of Object.values(gauges)) each.remove({ namespace, name });
       for (const level of LEVELS) for (const each of [colocated, colocatedPd]) each.remove({ namespace, name, level });
     },

@@ -8,7 +8,7 @@
  * member, whose pod may be the last evidence of them.
  */
 import { RheaError } from "@rhea/common";
-import { withBackupConditions } from "../../backup/index.js";
+import { isRoleSettled, withBackupConditions } from "../../backup/index.js";
 import { describeStep, isStart, plan, type Action, type Blocked } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
 import { isPdAction } from "../pd-actions.js";
@@ -128,7 +128,9 @@ export async function reconcileCluster(
     gateway,
   );
   const isConverged =
-    planned.actions.length === 0 && outcome.failures === 0 && (isReady(planned.status) || isIdle(context));
+    planned.actions.length === 0 &&
+    outcome.failures === 0 &&
+    ((isReady(planned.status) && isRoleSettled(backup.conditions)) || isIdle(context));
   return { requeueAfterMs: isConverged && gateway.unready?.isStalled !== false ? RESYNC_MS : BUSY_MS };
 }
 
@@ -330,6 +332,7 @@ async function writeStatus(
     certificates,
     times,
     backup: backup.status,
+    standby: backup.standby,
     gateway: gateway?.status,
   });
   recordBlockedEvents(context, blocked, times.nowMs);

@@ -6,7 +6,14 @@ import { withoutNumbers } from "./without-numbers.js";
 /** Minimum interval between writes that change only counters. */
 const COUNTS_EVERY_MS = 5_000;
 /** Counters that change all the time. */
-const COUNTS: ReadonlySet<string> = new Set(["leaders", "regions", "pendingPeers", "drainedRatio", "regionsPerStore"]);
+const COUNTS: ReadonlySet<string> = new Set([
+  "leaders",
+  "regions",
+  "pendingPeers",
+  "drainedRatio",
+  "regionsPerStore",
+  "lagSeconds",
+]);
 const TEXTS: ReadonlySet<string> = new Set(["message", "proof", "reason", "nextTryAt", "caExpiresAt", "nextExpiryAt"]);
 
 /**

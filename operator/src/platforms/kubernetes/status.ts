@@ -39,6 +39,7 @@ export interface StatusInput {
   readonly times: Times;
   readonly gateway?: RheaClusterStatus["gateway"];
   readonly backup?: RheaClusterStatus["backup"];
+  readonly standby?: RheaClusterStatus["standby"];
 }
 
 /**
@@ -69,6 +70,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
     ...defined({
       image: currentImage(objects),
       backup: input.backup,
+      standby: input.standby,
       gateway: input.gateway,
       minVolumeSizes: minVolumeSizes(objects),
       certificates: certificates && certificatesStatus(certificates),

@@ -284,10 +284,11 @@ class Operator implements LocalCluster {
     }
     // Removing a keyspace or declared keys from the cluster file is a way to free space.
     const isServing = isReady(decided.status) || isDiskFull(decided.status);
-    if (decided.mode === "Reconcile" && isServing && (await this.#keyspaces.applyNext())) this.#wakeup.notify();
+    const canWrite = decided.mode === "Reconcile" && !this.#backups.isStandby;
+    if (canWrite && isServing && (await this.#keyspaces.applyNext())) this.#wakeup.notify();
     // Unlike keyspaces, data are also synced while the cluster is degraded or scaling.
     this.#hasBeenReady ||= isServing;
-    await this.#data.update(decided.mode === "Reconcile" && this.#hasBeenReady && !this.#desired.suspend);
+    await this.#data.update(canWrite && this.#hasBeenReady && !this.#desired.suspend);
     return decided;
   }
 
@@ -354,7 +355,7 @@ class Operator implements LocalCluster {
   }
 
   #publish(decided: Plan, iteration: number): void {
-    const pending = [...this.#keyspaces.problems, ...this.#data.problems];
+    const pending = this.#backups.isStandby ? [] : [...this.#keyspaces.problems, ...this.#data.problems];
     const pendingReason = this.#keyspaces.problems.length > 0 ? "KeyspacesPending" : "DataPending";
     const gatewayReason = this.#gateway?.isStarting ? "GatewayNotReady" : undefined;
     const reason = pending.length > 0 ? pendingReason : this.#backups.isBusy ? "BackupRunning" : gatewayReason;
@@ -368,6 +369,7 @@ class Operator implements LocalCluster {
     this.#saveReport({
       conditions: this.#backups.conditions,
       backup: decided.status.backup,
+      standby: decided.status.standby,
       pendingReason: reason,
       problems,
     });

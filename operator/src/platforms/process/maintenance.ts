@@ -8,7 +8,7 @@ import { existsSync, rmSync } from "node:fs";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { resolveLocalCluster } from "../../api/index.js";
-import { gateOf, restoredCondition, withBackupConditions } from "../../backup/index.js";
+import { gateOf, restoredCondition, standbyHealth, withBackupConditions } from "../../backup/index.js";
 import { defined } from "../../defined.js";
 import { plan } from "../../plan/index.js";
 import type { CommandNames } from "./command-names.js";
@@ -54,18 +54,24 @@ export async function inspectLocalCluster(
     const desired = resolveLocalCluster(state.accepted, state.generation);
     const observed = await platform.observe(desired);
     const { spec } = state.accepted;
-    const restored = restoredCondition(spec, gateOf(spec, [], observed.view), { kind: "starting" });
+    const gate = gateOf(spec, [], observed.view);
+    const restored = restoredCondition(spec, gate, { kind: "starting" });
+    const agent = { kind: "blocked", why: "a standby follows only while an operator runs its backup agent" } as const;
+    const role = standbyHealth({ spec, gate, agent, report: undefined, before: undefined, wallMs: Date.now() });
     const operatorPid = lockHolder(layout)?.pid;
     const unknownBackup =
       operatorPid === undefined ? "none are taken without an operator" : "the operator has not reported on it";
-    const { conditions, backup, pendingReason, problems }: OperatorReport = readReport(layout, operatorPid) ?? {
-      conditions: restored === undefined ? [] : [restored],
+    const { conditions, backup, standby, pendingReason, problems }: OperatorReport = readReport(
+      layout,
+      operatorPid,
+    ) ?? {
+      conditions: [restored, role?.condition].filter((each) => each !== undefined),
       problems: spec.backup === undefined ? [] : [`backup: ${unknownBackup}`],
     };
     const planned = withBackupConditions(plan(observed, desired, nodeClock.monotonicMs()), conditions);
     const decided = pendingReason === undefined ? planned : withPending(planned, pendingReason);
     const steps = operatorPid === undefined ? [] : decided.status.plan; // no operator would execute them
-    const shown = { ...decided, status: { ...decided.status, ...defined({ backup }), plan: steps } };
+    const shown = { ...decided, status: { ...decided.status, ...defined({ backup, standby }), plan: steps } };
     return { status: describeCluster(platform, layout, shown, undefined, problems), operatorPid };
   } finally {
     platform.close();

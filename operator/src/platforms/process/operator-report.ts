@@ -2,14 +2,15 @@
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
-import type { ClusterBackupStatus } from "../../api/index.js";
+import type { ClusterBackupStatus, StandbyStatus } from "../../api/index.js";
 import type { BackupCondition } from "../../backup/index.js";
 import type { Layout } from "./layout.js";
 
 export interface OperatorReport {
-  /** Restored and BackupHealthy. */
+  /** Restored, BackupHealthy and Primary. */
   readonly conditions: readonly BackupCondition[];
   readonly backup?: ClusterBackupStatus | undefined;
+  readonly standby?: StandbyStatus | undefined;
   /** Why Ready is withheld from a healthy cluster. */
   readonly pendingReason?: string | undefined;
   readonly problems: readonly string[];

@@ -1,6 +1,7 @@
 /** Renders a local cluster's status table and usage hints for the terminal. */
 import { relative } from "node:path";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
+import { describeStandby } from "../../api/index.js";
 import { CHECKOUT_COMMANDS, quote, rheactlCommand, startCommand } from "./command-names.js";
 import type { LocalStatus, ProcessRow } from "./local-status.js";
 import { localAddress } from "./ports.js";
@@ -34,6 +35,7 @@ export function renderStatus(status: LocalStatus, from: string, columns = Infini
     ...(to === undefined
       ? []
       : ["", `backup: restorable from ${since ?? to} to ${to}; last verified: ${lastVerifiedTime}`]),
+    ...(cluster.standby === undefined ? [] : ["", describeStandby(cluster.standby)]),
     ...(planned.length + problems.length > 0 ? [""] : []),
     ...planned,
     ...problems.flatMap((problem) => problemLines(problem, columns)),

@@ -577,6 +577,16 @@ export interface RestoreSpec {
   readonly podTemplate?: PodTemplate;
 }
 
+/** StandbySpec sets the cluster's role among those that share backup.destination. If unset, the cluster is to be the primary. */
+export interface StandbySpec {
+  /** Makes the cluster follow the primary's backups and refuse clients. A new cluster then ignores restoreFrom. The roles are swapped once it is true on the primary and false on a standby. */
+  readonly enabled: boolean;
+  /** ID of the cluster that a new standby follows. Needed only if unrelated clusters have written to backup.destination. */
+  readonly sourceClusterId?: number;
+  /** Promotes this standby without the primary, and so without the writes that it has not received. Set it to status.standby.epoch. It has no effect in any other epoch. */
+  readonly failoverFromEpoch?: number;
+}
+
 /** RheaClusterSpec is the desired state of the cluster. Only stores is required. */
 export interface RheaClusterSpec {
   /** Tag of the operator's image to run. Mutually exclusive with image. If neither is set, a new cluster takes the operator's image and keeps it when the operator is upgraded. */
@@ -631,6 +641,8 @@ export interface RheaClusterSpec {
   readonly backup?: BackupSpec;
   /** RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id. */
   readonly restoreFrom?: RestoreSpec;
+  /** StandbySpec sets the cluster's role among those that share backup.destination. If unset, the cluster is to be the primary. */
+  readonly standby?: StandbySpec;
 }
 
 /** Condition describes one aspect of the cluster's state and when it last changed. */
@@ -787,6 +799,26 @@ export interface ClusterBackupStatus {
   readonly lastVerifiedTime?: string;
 }
 
+/** StandbyStatus is the role of a cluster that is or has a standby. The Primary condition explains it. */
+export interface StandbyStatus {
+  /** Only a Primary serves clients. Fenced is a former primary after a failover. Unset until a new standby has joined. */
+  readonly role?: "Primary" | "Demoting" | "Standby" | "Promoting" | "Fenced";
+  /** Rises with each switchover and failover. */
+  readonly epoch?: number;
+  /** ID of the primary in this epoch. */
+  readonly primaryClusterId?: number;
+  /** ID of the last restore point that a standby has applied completely. */
+  readonly appliedPoint?: string;
+  /** When the primary took that point. */
+  readonly appliedTime?: string;
+  /** Age of that point when this status was written. */
+  readonly lagSeconds?: number;
+  /** ID of the restore point at which this cluster became the primary. */
+  readonly promotedFromPoint?: string;
+  /** ID of the restore point with this former primary's last writes, which the failover left out. */
+  readonly divergedPoint?: string;
+}
+
 /** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
 export interface CertificatesStatus {
   /** When the current signing CA expires (RFC 3339). */
@@ -837,7 +869,7 @@ export interface AutoscaleStatus {
 export interface RheaClusterStatus {
   /** The metadata.generation that this status reflects; -1 until the operator has seen the cluster. */
   readonly observedGeneration?: number;
-  /** Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy and Restored. */
+  /** Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy, Restored and Primary. */
   readonly conditions?: readonly Condition[];
   /** Number of serving stores, excluding those being removed. */
   readonly replicas?: number;
@@ -865,6 +897,8 @@ export interface RheaClusterStatus {
   readonly gateway?: GatewayStatus;
   /** ClusterBackupStatus shows what can be restored. It is refreshed about once a minute. */
   readonly backup?: ClusterBackupStatus;
+  /** StandbyStatus is the role of a cluster that is or has a standby. The Primary condition explains it. */
+  readonly standby?: StandbyStatus;
   /** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
   readonly certificates?: CertificatesStatus;
   /** SpreadStatus is the latest attempt to move a store out of a shared node or zone. It is removed when the attempt succeeds. */
@@ -1003,6 +1037,18 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)",
     "message": "restoreFrom requires a PD of the cluster's own: remove pd.cluster, or create the cluster empty and run rheactl restore",
     "fieldPath": ".restoreFrom"
+  },
+  {
+    "path": "spec",
+    "rule": "!has(self.standby) || has(self.backup)",
+    "message": "standby needs backup.destination: set it to the location and key that the primary uses",
+    "fieldPath": ".standby"
+  },
+  {
+    "path": "spec",
+    "rule": "!has(self.standby) || !has(self.pd) || !has(self.pd.cluster)",
+    "message": "standby requires a PD of the cluster's own: create the cluster without pd.cluster",
+    "fieldPath": ".standby"
   },
   {
     "path": "spec.commonMetadata.labels",
@@ -1412,6 +1458,12 @@ export const CEL_RULES: readonly CelRule[] = [
     "path": "spec.restoreFrom.podTemplate.metadata.annotations",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
     "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.standby",
+    "rule": "!has(self.failoverFromEpoch) || !self.enabled",
+    "message": "standby.failoverFromEpoch requires enabled: false; remove it to make this cluster a standby",
+    "fieldPath": ".failoverFromEpoch"
   }
 ];
 
@@ -1534,6 +1586,16 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "rule": "!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)",
           "message": "restoreFrom requires a PD of the cluster's own: remove pd.cluster, or create the cluster empty and run rheactl restore",
           "fieldPath": ".restoreFrom"
+        },
+        {
+          "rule": "!has(self.standby) || has(self.backup)",
+          "message": "standby needs backup.destination: set it to the location and key that the primary uses",
+          "fieldPath": ".standby"
+        },
+        {
+          "rule": "!has(self.standby) || !has(self.pd) || !has(self.pd.cluster)",
+          "message": "standby requires a PD of the cluster's own: create the cluster without pd.cluster",
+          "fieldPath": ".standby"
         }
       ],
       "properties": {
@@ -4346,6 +4408,38 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             }
           }
+        },
+        "standby": {
+          "description": "StandbySpec sets the cluster's role among those that share backup.destination. If unset, the cluster is to be the primary.",
+          "type": "object",
+          "required": [
+            "enabled"
+          ],
+          "x-kubernetes-validations": [
+            {
+              "rule": "!has(self.failoverFromEpoch) || !self.enabled",
+              "message": "standby.failoverFromEpoch requires enabled: false; remove it to make this cluster a standby",
+              "fieldPath": ".failoverFromEpoch"
+            }
+          ],
+          "properties": {
+            "enabled": {
+              "description": "Makes the cluster follow the primary's backups and refuse clients. A new cluster then ignores restoreFrom. The roles are swapped once it is true on the primary and false on a standby.",
+              "type": "boolean"
+            },
+            "sourceClusterId": {
+              "description": "ID of the cluster that a new standby follows. Needed only if unrelated clusters have written to backup.destination.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 1
+            },
+            "failoverFromEpoch": {
+              "description": "Promotes this standby without the primary, and so without the writes that it has not received. Set it to status.standby.epoch. It has no effect in any other epoch.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 1
+            }
+          }
         }
       }
     },
@@ -4362,7 +4456,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "format": "int64"
         },
         "conditions": {
-          "description": "Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy and Restored.",
+          "description": "Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy, Restored and Primary.",
           "type": "array",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": [
@@ -4777,6 +4871,55 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "description": "When a backup was last read back and verified.",
               "type": "string",
               "format": "date-time"
+            }
+          }
+        },
+        "standby": {
+          "description": "StandbyStatus is the role of a cluster that is or has a standby. The Primary condition explains it.",
+          "type": "object",
+          "properties": {
+            "role": {
+              "description": "Only a Primary serves clients. Fenced is a former primary after a failover. Unset until a new standby has joined.",
+              "type": "string",
+              "enum": [
+                "Primary",
+                "Demoting",
+                "Standby",
+                "Promoting",
+                "Fenced"
+              ]
+            },
+            "epoch": {
+              "description": "Rises with each switchover and failover.",
+              "type": "integer",
+              "format": "int64"
+            },
+            "primaryClusterId": {
+              "description": "ID of the primary in this epoch.",
+              "type": "integer",
+              "format": "int64"
+            },
+            "appliedPoint": {
+              "description": "ID of the last restore point that a standby has applied completely.",
+              "type": "string"
+            },
+            "appliedTime": {
+              "description": "When the primary took that point.",
+              "type": "string",
+              "format": "date-time"
+            },
+            "lagSeconds": {
+              "description": "Age of that point when this status was written.",
+              "type": "integer",
+              "format": "int64"
+            },
+            "promotedFromPoint": {
+              "description": "ID of the restore point at which this cluster became the primary.",
+              "type": "string"
+            },
+            "divergedPoint": {
+              "description": "ID of the restore point with this former primary's last writes, which the failover left out.",
+              "type": "string"
             }
           }
         },

@@ -138,6 +138,16 @@ describe("a cluster that outlives its volumes", () => {
     }
   });
 
+  it("starts again as a standby without restoreFrom", async () => {
+    const { serve, edit, lose, reconcile, clusterId } = setUp();
+    await serve();
+    const before = clusterId();
+    edit({ standby: { enabled: true } });
+    await lose();
+    await reconcile();
+    assert.notEqual(clusterId(), before);
+  });
+
   for (const [why, spec, lost, uncached] of [
     ["without restoreFrom", { restoreFrom: null }],
     ["while it is suspended", { suspend: true }],

@@ -1,10 +1,11 @@
 /**
- * Turns a RheaCluster that has outlived all its volumes into a new cluster, which `spec.restoreFrom` then fills.
+ * Turns a RheaCluster that has outlived all its volumes into a new cluster, which is then filled from backups.
  *
  * The caller checks `needsNewCluster` in every reconcile, repeats `removeLostCluster` until it returns nothing, and
  * only then calls `beginNewCluster`. The status keeps the old cluster until that last write, so an interrupted run is
  * resumed. The new cluster id keeps surviving processes and clients from mixing the two histories.
  */
+import { startsFromBackups } from "../../../backup/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { FRESH_POLL_MS, type Blocked } from "../../../plan/index.js";
@@ -28,8 +29,7 @@ import { agentPodName, findJobPod, restorePodName } from "./job-pod.js";
 export async function needsNewCluster(context: ReconcileContext): Promise<boolean> {
   const { objects, observed, plan } = context;
   const { pds, stores, view } = observed;
-  if (objects.object.spec.restoreFrom === undefined || objects.desired.suspend || plan.mode !== "Reconcile")
-    return false;
+  if (!startsFromBackups(objects.object.spec) || objects.desired.suspend || plan.mode !== "Reconcile") return false;
   if (objects.guests.length > 0 || objects.claims.store.size > 0) return false;
   const isPdEmpty = view?.recordsLost !== undefined && view.ageMs < FRESH_POLL_MS;
   const isPdGone = [...objects.claims.pd.values()].every(({ metadata }) => metadata?.deletionTimestamp !== undefined);
@@ -86,7 +86,8 @@ export async function beginNewCluster(context: ReconcileContext): Promise<void> 
   const { name, namespace } = identity;
   const clusterId = successorIdOf(identity);
   const observedGeneration = object.metadata?.generation ?? 0;
-  const message = `all volumes of cluster ${identity.clusterId} are lost: spec.restoreFrom fills a new cluster, ${clusterId}`;
+  const field = object.spec.standby?.enabled === true ? "standby" : "restoreFrom";
+  const message = `all volumes of cluster ${identity.clusterId} are lost: spec.${field} fills a new cluster, ${clusterId}`;
   const common = { reason: "VolumesLost", message, observedGeneration };
   const conditions = withTimes(
     [

@@ -42,6 +42,12 @@ describe("a RheaBackup", () => {
     assert.deepEqual(api.writes, [`create pods ${POD}`, `delete pods ${POD}`]);
   });
 
+  it("waits on a standby", async () => {
+    const { api, reconcile, reasons } = setUp();
+    api.edit(CLUSTERS, "demo", { status: { conditions: [{ type: "Primary", status: "False" }] } });
+    assert.deepEqual([(await reconcile())?.phase, reasons, api.writes], ["Pending", ["Standby"], []]);
+  });
+
   it("fails with its pod's error", async () => {
     const { api, reconcile } = setUp();
     await reconcile();

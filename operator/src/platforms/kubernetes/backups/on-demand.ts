@@ -23,6 +23,7 @@ interface RheaBackupObject extends KubeObject {
 export const BACKUPS = RESOURCES.rheaBackups as Resource<RheaBackupObject>;
 
 const POLL_MS = 3_000;
+const ON_STANDBY = "is not the primary: the backup is taken after its promotion";
 
 type Deps = Pick<PlatformDeps, "kube" | "caches" | "isLeader" | "settings" | "clock" | "events">;
 
@@ -83,6 +84,7 @@ async function writeStatus(
 function healthOf({ phase = "Pending", error, id = "", time = "" }: RheaBackupStatus = {}): Health {
   switch (phase) {
     case "Pending":
+      if (error?.endsWith(ON_STANDBY) === true) return { state: "waiting", reason: "Standby", message: error };
       return { state: "waiting", reason: phase, message: error ?? "waiting for its pod to start" };
     case "Running":
       return { state: "waiting", reason: phase, message: "the backup is being written" };
@@ -109,7 +111,8 @@ async function start(deps: Deps, writer: Writer, object: RheaBackupObject, podNa
   const { spec, status: { conditions = [] } = {} } = cluster;
   if (spec.backup === undefined) return blocked("has no spec.backup");
   if (spec.suspend === true) return blocked("is suspended");
-  if (gateOf(spec, conditions) !== "open") return blocked("is being restored");
+  const gate = gateOf(spec, conditions);
+  if (gate !== "open") return blocked(gate === "standby" ? ON_STANDBY : "is being restored");
   if (!conditions.some(({ type, status }) => type === "Available" && status === "True"))
     return blocked("is not Available");
   const objects = gatherObjects(key, cluster, deps.caches, deps.settings);

@@ -36,7 +36,9 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
     report: {},
   };
   const [reconcilerState, registry] = [new ReconcilerState("cluster-1"), new Registry()];
+  const events: string[] = [];
   const deps = {
+    events: { record: ({ reason }: { reason: string }) => void events.push(reason) },
     ...api,
     logger: silentLogger,
     metrics: createPlatformMetrics(registry),
@@ -67,10 +69,11 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
     } as unknown as ReconcileContext;
     const outcome = await syncBackup(input);
     const { conditions } = withBackupConditions(input.plan, outcome.conditions).status;
-    api.edit(CLUSTERS, "demo", { status: { conditions, backup: outcome.status } });
+    api.edit(CLUSTERS, "demo", { status: { conditions, backup: outcome.status, standby: null } });
+    if (outcome.standby) api.edit(CLUSTERS, "demo", { status: { standby: outcome.standby } });
     return conditions.map((each) => `${each.type}=${each.status} ${each.reason}: ${each.message}`).join("\n");
   };
-  return { api, environment, reconcile, registry };
+  return { api, environment, reconcile, registry, events };
 }
 
 describe("spec.backup", () => {
@@ -304,5 +307,95 @@ describe("a new cluster with spec.backup", () => {
       await reconcile();
       assert.match(await reconcile(), expected);
     }
+  });
+});
+
+describe("spec.standby", () => {
+  const FOLLOWING = { role: "Standby", epoch: 1, reason: "Following", message: "", appliedTime: TIME };
+
+  /** A new standby whose agent has taken the gate over. */
+  async function following() {
+    const fixture = setUp({ backup, restoreFrom: { ifExists: true }, standby: { enabled: true } }, "closed");
+    const { api, environment, reconcile } = fixture;
+    const report = (standby: object) => {
+      api.edit(RESOURCES.pods, "demo-backup", jobPodStatus());
+      Object.assign(environment, { report: { standby, completedRounds: 0 }, nowMs: environment.nowMs + 5_000 });
+      return reconcile();
+    };
+    const edit = async (spec: object) => {
+      api.edit(CLUSTERS, "demo", { spec });
+      await reconcile();
+      return reconcile();
+    };
+    assert.match(await reconcile(), /Ready=False Starting/);
+    assert.deepEqual(api.writes, ["apply networkpolicies demo.backup", "create pods demo-backup"]);
+    environment.restoreGate = "standby";
+    assert.match(await report(FOLLOWING), /Ready=True.*BackupHealthy=Unknown Standby.*Primary=False Following/s);
+    const args = () => api.get(RESOURCES.pods, "demo-backup")?.spec?.containers[0]?.args?.join(" ");
+    return { ...fixture, report, edit, args };
+  }
+
+  it("is promoted by its agent alone, and never restores", async () => {
+    const { api, environment, edit, report, args, events } = await following();
+    assert.match(args() ?? "", / --standby /);
+    for (const hasView of [false, true]) {
+      environment.hasView = hasView;
+      assert.match(await edit({ standby: { enabled: false, failoverFromEpoch: 1 } }), /Ready=False Starting/);
+      assert.equal(api.get(RESOURCES.pods, "demo-restore"), undefined);
+    }
+    assert.match(args() ?? "", /7d --failover-from-epoch=1 /);
+    environment.restoreGate = undefined;
+    const promoted = { role: "Primary", epoch: 2, promotedFromPoint: "p1" };
+    assert.match(await report({ ...promoted, reason: "Serving" }), /Ready=True.*Primary=True Serving/s);
+    assert.deepEqual([api.objects().object.status?.standby, events], [promoted, ["Standby", "Primary"]]);
+  });
+
+  it("keeps showing the lag when the agent is dead, and has no backup metrics", async () => {
+    const { api, environment, reconcile, registry } = await following();
+    environment.nowMs = 600_000;
+    assert.match(await reconcile(), /Ready=False Lagging/);
+    api.edit(RESOURCES.pods, "demo-backup", jobPodStatus(2, "error: unknown option '--standby'"));
+    environment.nowMs = 700_000;
+    assert.match(await reconcile(), /Stalled=True AgentFailed: .*no spec.standby: upgrade/);
+    assert.equal(api.objects().object.status?.standby?.lagSeconds, 700);
+    const metrics = await registry.metrics();
+    assert.match(metrics, new RegExp(`^rhea_cluster_standby_applied.* ${Date.parse(TIME) / 1000}$`, "m"));
+    assert.doesNotMatch(metrics, /^rhea_cluster_backup/m);
+  });
+
+  it("stalls when fenced, and names fields for flags", async () => {
+    const { edit, report, registry } = await following();
+    await edit({ standby: null });
+    const conditions = await report({ role: "Fenced", reason: "Superseded", message: "set --standby" });
+    assert.match(conditions, /Stalled=True Superseded: set standby.enabled: true/);
+    assert.match(await registry.metrics(), /^rhea_cluster_standby_fenced.* 1$/m);
+  });
+
+  it("is not Ready while a primary waits for its successor", async () => {
+    const { environment, report, registry } = await following();
+    environment.restoreGate = undefined;
+    const conditions = await report({ role: "Primary", reason: "WaitingForStandby" });
+    assert.match(conditions, /Ready=False WaitingForStandby.*Primary=True/s);
+    assert.match(await registry.metrics(), /^rhea_cluster_standby_switchover_pending.* 1$/m);
+  });
+
+  it("keeps its agent without spec.backup, and asks for it", async () => {
+    const { edit, args } = await following();
+    assert.match(await edit({ standby: null, backup: null, restoreFrom: null }), /Stalled=True.*put spec.backup back/);
+    assert.ok(args());
+  });
+
+  it("suspends without waiting for a last point", async () => {
+    const { edit, args } = await following();
+    assert.match(await edit({ suspend: true }), /BackupHealthy=Unknown Suspended.*Primary=False Suspended/s);
+    assert.equal(args(), undefined);
+  });
+
+  it("does not replace a primary's agent for enabled: false", async () => {
+    const { api, reconcile } = setUp({ backup });
+    await reconcile();
+    api.edit(CLUSTERS, "demo", { spec: { standby: { enabled: false } } });
+    await reconcile();
+    assert.deepEqual(api.writes, []);
   });
 });

@@ -1,20 +1,23 @@
 /**
- * The part of a cluster's reconcile that concerns `spec.restoreFrom` and `spec.backup`.
+ * The part of a cluster's reconcile that concerns `spec.restoreFrom`, `spec.backup` and `spec.standby`.
  *
  * The restore gate, PD's mark that the cluster refuses clients, decides which pod may start. The restore starts only
  * while it is `closed`, so that it never overwrites a cluster that has served. The backup agent starts only while it is
- * `open`, so that a half-restored cluster is never archived. While it is `unknown`, neither starts.
+ * `open` or `standby`, so that a half-restored cluster is never archived. While it is `unknown`, neither starts.
  */
+import { isDeepStrictEqual } from "node:util";
 import { RheaError } from "@rhea/common";
-import type { ClusterBackupStatus } from "../../../api/index.js";
+import type { ClusterBackupStatus, StandbyStatus } from "../../../api/index.js";
 import {
   agentJob,
   backupHealth,
   clusterRestoreJob,
   gateOf,
+  isRoleSettled,
   lacksBootstrap,
   parseAgentReport,
   restoredCondition,
+  standbyHealth,
   type BackupCondition,
   type Gate,
   type JobState,
@@ -22,6 +25,7 @@ import {
 import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
 import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
+import { recordRoleEvent } from "../events.js";
 import { pdAdmin } from "../pd-connection.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { ReconcileContext } from "../reconcile-context.js";
@@ -31,12 +35,14 @@ import { findJobPod, jobStateOf, ensureJobPod, agentPodName, restorePodName } fr
 import { trackLastPoint } from "./last-point.js";
 
 const POLL_MS = 5_000;
+const SWITCHOVER_POLL_MS = 500;
 /** The window moves every few seconds, and every status write wakes all who watch the cluster. */
 const STATUS_EVERY_MS = 60_000;
 
 export interface BackupOutcome {
   readonly conditions: readonly (BackupCondition | undefined)[];
   readonly status?: ClusterBackupStatus;
+  readonly standby?: StandbyStatus | undefined;
 }
 
 /** Reconciles the restore pod and the backup agent. In the Plan and Paused modes it only observes them. */
@@ -51,14 +57,19 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   const policy = deps.caches.networkpolicies.store.get(objectKey(buildBackupNetworkPolicy(identity)));
   if (policy !== undefined && !desired.networkPolicy.isEnabled && context.plan.mode === "Reconcile")
     await attempt(name, () => writer.remove(RESOURCES.networkPolicies, policy));
-  if (spec.backup === undefined) {
-    deps.metrics?.recordBackup(identity, undefined);
-    return { conditions: [restored] };
-  }
   const polled = agent.kind === "running" ? await pollAgent(context, findJobPod(context, name)) : undefined;
-  const lastPoint = trackLastPoint(context, agent, polled?.report);
+  const isArchiving = spec.backup !== undefined && gate !== "standby";
+  const lastPoint = isArchiving ? trackLastPoint(context, agent, polled?.report) : undefined;
   if (desired.suspend && lastPoint !== "pending" && context.plan.mode === "Reconcile")
     await removePod(context, findJobPod(context, name));
+  const { wallMs } = times;
+  const standby = standbyHealth({ spec, gate, agent, report: polled?.published, before: live?.standby, wallMs });
+  deps.metrics?.recordStandby(identity, desired.suspend ? undefined : standby);
+  recordRoleEvent(context, standby);
+  if (spec.backup === undefined) {
+    deps.metrics?.recordBackup(identity, undefined);
+    return { conditions: [restored, standby?.condition], standby: standby?.status };
+  }
   const input = {
     location: spec.backup.destination,
     gate,
@@ -66,14 +77,16 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
     lastPoint: gate === "open" ? lastPoint : undefined,
     agent,
     before: live?.backup,
-    wallMs: times.wallMs,
+    wallMs,
   };
   deps.metrics?.recordBackup(
     identity,
-    desired.suspend || gate === "closed" ? undefined : backupHealth({ ...input, report: polled?.report }),
+    desired.suspend || gate === "closed" || !isArchiving
+      ? undefined
+      : backupHealth({ ...input, report: polled?.report }),
   );
   const { status, condition } = backupHealth({ ...input, report: polled?.published });
-  return { conditions: [restored, condition], status };
+  return { conditions: [restored, condition, standby?.condition], status, standby: standby?.status };
 }
 
 async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobState> {
@@ -82,7 +95,7 @@ async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobSt
   const pod = findJobPod(context, name);
   const state = jobStateOf(pod);
   if (context.plan.mode !== "Reconcile" || gate === "unknown") return state;
-  const job = gate === "manual" || gate === "incomplete" ? undefined : clusterRestoreJob(object.spec);
+  const job = gate === "open" || gate === "closed" ? clusterRestoreJob(object.spec) : undefined;
   // A restore opens the gate shortly before it reports its result.
   if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running"))
     await removePod(context, pod);
@@ -115,14 +128,17 @@ async function openUnchecked({ deps, objects, reconcilerState }: ReconcileContex
 
 async function syncAgent(context: ReconcileContext, name: string, gate: Gate): Promise<JobState> {
   const { object, desired, pods } = context.objects;
-  const { backup } = object.spec;
+  const { backup, standby } = object.spec;
   const pod = findJobPod(context, name);
   if (context.plan.mode !== "Reconcile") return jobStateOf(pod);
+  // Only the agent can finish a switchover, so behind its gate it outlives even spec.backup.
+  const isWanted = gate === "standby" || (backup !== undefined && (gate === "open" || gate === "unknown"));
+  const canStart =
+    gate !== "unknown" && !desired.suspend && (pod !== undefined || [...pods.store.values()].some(isRheaReady));
   // A lost node never confirms the deletion. Two agents at once are safe.
   if (Date.parse(pod?.metadata?.deletionTimestamp ?? "") < context.times.wallMs) await removePod(context, pod, 0);
-  else if (backup === undefined || (gate !== "open" && gate !== "unknown")) await removePod(context, pod);
-  else if (gate === "open" && !desired.suspend && (pod !== undefined || [...pods.store.values()].some(isRheaReady)))
-    return ensureJobPod(context, name, agentJob(backup));
+  else if (!isWanted) await removePod(context, pod);
+  else if (backup !== undefined && canStart) return ensureJobPod(context, name, agentJob(backup, standby));
   return jobStateOf(pod);
 }
 
@@ -149,17 +165,21 @@ async function pollAgent(
   const [podUid, ip] = [pod?.metadata?.uid, pod?.status?.podIP];
   const last = reconcilerState.agent?.podUid === podUid ? reconcilerState.agent : undefined;
   const { suspend } = objects.desired;
-  if (ip === undefined || (!suspend && last !== undefined && nowMs - last.atMs < POLL_MS)) return last;
+  const pollMs = isRoleSettled(objects.object.status?.conditions) ? POLL_MS : SWITCHOVER_POLL_MS;
+  if (ip === undefined || (!suspend && last !== undefined && nowMs - last.atMs < pollMs)) return last;
   const report = await deps
     .readAgentStatus?.(`${ip.includes(":") ? `[${ip}]` : ip}:${AGENT_PORT}`)
     .then(parseAgentReport, (error: unknown) => {
       deps.logger.log("debug", "the backup agent is not responding", { ip, error: RheaError.from(error).message });
       return undefined;
     });
-  // Publish at once if the report gains or loses a field, such as its first restorable time or an error.
+  // Publish at once if the report gains or loses a field, such as its first restorable time or an error, or if
+  // the role or the applied point changes.
   const hasChanged =
     report !== undefined &&
-    (last?.published === undefined || Object.keys(report).join() !== Object.keys(last.published).join());
+    (last?.published === undefined ||
+      Object.keys(report).join() !== Object.keys(last.published).join() ||
+      !isDeepStrictEqual(report.standby, last.published.standby));
   const isDue = suspend || last === undefined || hasChanged || nowMs - last.publishedAtMs >= STATUS_EVERY_MS;
   reconcilerState.agent = {
     ...(isDue ? { published: report, publishedAtMs: nowMs } : last),

@@ -22,7 +22,7 @@ import type { PlatformDeps } from "../deps.js";
 import { describeError } from "../pd-connection.js";
 import { formatTime } from "../times.js";
 import { DATA, DATA_FINALIZER, REASONS, dataStatus, problem, type Problem, type RheaDataObject } from "./status.js";
-import { findTarget, type Target, type TargetDeps } from "./target.js";
+import { findTarget, managerOf, type Target, type TargetDeps } from "./target.js";
 
 /** Sources are polled: a watch would need to list Secrets, or a connection for each. */
 const RESYNC_MS = 10_000;
@@ -34,6 +34,7 @@ const PERMANENT: readonly Problem["reason"][] = [
   "KeyspaceNotFound",
   "NotGranted",
   "Blocked",
+  "Standby",
 ];
 
 type DataDeps = TargetDeps & Pick<PlatformDeps, "rng" | "logger" | "events" | "isLeader">;
@@ -72,7 +73,7 @@ export async function reconcileData(
     return {};
   }
   await writeStatus(context, result);
-  return { requeueAfterMs: result.kind === "refused" && REASONS[result.reason] === "waiting" ? WAITING_MS : RESYNC_MS };
+  return { requeueAfterMs: result.kind === "refused" && REASONS[result.reason] !== "stalled" ? WAITING_MS : RESYNC_MS };
 }
 
 async function sync(context: Context): Promise<DataPlan | Problem> {
@@ -88,13 +89,14 @@ async function sync(context: Context): Promise<DataPlan | Problem> {
   const { name, namespace = "" } = keyOf(object);
   const { prefix } = object.spec;
   if (!isDeleted(object)) await watch.start(store, prefix);
-  // This text is stored with the keys and compared for equality. Rewording it would block every applied RheaData.
-  const manager = `the operator in namespace ${namespace}`;
+  const manager = managerOf(namespace);
+  const { succeeds } = target;
+  const keepsDrift = target.isMirrored === true && object.status?.appliedGeneration === undefined;
   const apply = () =>
     syncData({
       store,
       rng,
-      applier: { name, prefix, manager },
+      applier: { name, prefix, manager, succeeds, keepsDrift },
       async loadDesired() {
         const desired = await readDesired(context, target);
         watch.track(desired);
@@ -103,7 +105,8 @@ async function sync(context: Context): Promise<DataPlan | Problem> {
       },
     });
   const result = await apply();
-  if (result.kind === "planned" || result.owner?.manager !== manager) return result;
+  if (result.kind === "planned" || result.owner === undefined) return result;
+  if (result.owner.manager !== manager && succeeds?.(result.owner.manager) !== true) return result;
   return (await releaseIfVanished(context, store, result.owner, result)) ? apply() : result;
 }
 
@@ -170,7 +173,8 @@ async function writeStatus(context: Context, result: DataPlan | Problem): Promis
   requireLeader(context);
   const metadata = { ...keyOf(object), ...defined({ resourceVersion: object.metadata?.resourceVersion }) };
   await kube.applyStatus(DATA, { metadata, status }, { signal });
-  if (result.kind === "refused") recordEvent(context, "Warning", result.reason, result.message);
+  if (result.kind === "refused")
+    recordEvent(context, result.reason === "Standby" ? "Normal" : "Warning", result.reason, result.message);
   else if (result.isDrift && result.transaction === undefined)
     recordEvent(context, "Warning", "Drifted", describePlan(result));
 }

@@ -23,6 +23,7 @@ const SHOWN_KEYS = 10;
 export const REASONS = {
   Applied: "ready",
   Drifted: "ready",
+  Standby: "ready",
   ClusterNotFound: "waiting",
   ClusterNotReady: "waiting",
   ClusterPaused: "waiting",
@@ -57,7 +58,10 @@ export function dataStatus(object: RheaDataObject, result: DataPlan | Problem, n
   // Compare without numbers, because the same error recurs with other durations and stores.
   const isRepeated = reason === "SyncFailed" && withoutNumbers(before?.message ?? "") === withoutNumbers(latest);
   const message = isRepeated ? (before?.message ?? "") : latest;
-  const next = { ...status, ...healthStatus(object, { state: REASONS[reason], reason, message }, now) };
+  const health = healthStatus(object, { state: REASONS[reason], reason, message }, now);
+  // The primary's object manages the keys, so what this one applied earlier no longer holds.
+  if (reason === "Standby") return health;
+  const next = { ...status, ...health };
   if (result.kind === "refused") return next;
   const drift = {
     count: result.changes.length,

@@ -3,9 +3,10 @@ import { silentLogger } from "@rhea/common";
 import { DataConnections, type DataStore } from "@rhea/resources/data";
 import type { RheaDataSpec } from "../../../api/index.js";
 import { RESOURCES } from "../../../kube/index.js";
+import { CLUSTERS } from "../deps.js";
 import { KEYSPACES } from "../keyspaces/observed.js";
 import { KeyspaceFixture } from "../keyspaces/testing/keyspace-fixture.js";
-import { findTarget, type TargetDeps } from "./target.js";
+import { findTarget, managerOf, type TargetDeps } from "./target.js";
 
 async function start() {
   const fixture = await new KeyspaceFixture().start();
@@ -31,7 +32,7 @@ async function start() {
     await fixture.remove(KEYSPACES, "a");
     await fixture.remove(RESOURCES.secrets, "a-etcd");
   };
-  return { storeOf, deleteKeyspace };
+  return { fixture, deps, storeOf, deleteKeyspace };
 }
 
 describe("a RheaData whose deleted keyspace has lost its Secret", () => {
@@ -51,5 +52,23 @@ describe("a RheaData whose deleted keyspace has lost its Secret", () => {
     assert.equal(typeof (await storeOf("first", { prefix: "granted/" })), "object");
     await deleteKeyspace();
     assert.equal(await storeOf("second", IN_KEYSPACE), "KeyspaceNotFound");
+  });
+});
+
+describe("a RheaData of a standby", () => {
+  it("waits, and then succeeds the other cluster's namespace, but no tenant", async () => {
+    const { fixture, deps } = await start();
+    fixture.api.edit(CLUSTERS, "demo", { spec: { dataGrants: [{ namespace: "tenant", prefix: "app/" }] } });
+    const predecessorsOf = async (namespace: string) => {
+      const spec = { clusterName: "demo", clusterNamespace: "ns", prefix: "app/" };
+      const target = await findTarget(deps, { metadata: { namespace, name: "a" }, spec }, new AbortController().signal);
+      if (target.kind === "refused") return target.reason;
+      return ["east", "tenant"].filter((other) => target.succeeds?.(managerOf(other)));
+    };
+    assert.deepEqual(await predecessorsOf("ns"), []);
+    fixture.setRole("Standby");
+    assert.equal(await predecessorsOf("ns"), "Standby");
+    fixture.setRole("Primary");
+    assert.deepEqual([await predecessorsOf("ns"), await predecessorsOf("tenant")], [["east"], []]);
   });
 });

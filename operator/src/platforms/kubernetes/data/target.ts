@@ -26,6 +26,15 @@ export interface Target extends StoreAddress {
   readonly kind: "found";
   /** False only for a deleted object, which may still give up its ownership but not delete keys. */
   readonly isGranted: boolean;
+  /** The keys may have been applied through another cluster, before a switchover. */
+  readonly isMirrored?: boolean;
+  /** Whether a manager stands for this object's namespace at that cluster. */
+  readonly succeeds?: (manager: string) => boolean;
+}
+
+/** This text is stored with the keys and compared for equality. Rewording it would block every applied RheaData. */
+export function managerOf(namespace: string): string {
+  return `the operator in namespace ${namespace}`;
 }
 
 export async function findTarget(
@@ -49,7 +58,9 @@ export async function findTarget(
   const denial = grantProblem(object, objects);
   if (denial !== undefined && (metadata?.deletionTimestamp === undefined || spec.keyspaceName !== undefined))
     return problem("NotGranted", denial);
-  const { isPaused, isRestoring, trust } = observeCluster(caches, objects, deps.clock.wallMs());
+  const { isPaused, isRestoring, isStandby, isMirrored, trust } = observeCluster(caches, objects, deps.clock.wallMs());
+  if (isStandby)
+    return problem("Standby", `RheaCluster ${key} is not the primary: the keys are applied after its promotion`);
   if (isPaused) return problem("ClusterPaused", `RheaCluster ${key} is not in mode Reconcile`);
   const ready = [...objects.pods.store].filter(([, pod]) => isRheaReady(pod)).map(([name]) => name);
   if (isRestoring || ready.length === 0 || !canPollPd({ caches }, objects))
@@ -63,6 +74,8 @@ export async function findTarget(
   const found = (credentials: unknown, connect: Target["connect"]): Target => ({
     kind: "found",
     isGranted: denial === undefined,
+    isMirrored,
+    succeeds: (manager) => isMirrored && isOtherClusterNamespace(manager, object, objects),
     id: JSON.stringify([objects.identity.uid, ips, credentials]),
     objectUid: metadata?.uid,
     connect,
@@ -85,6 +98,15 @@ export async function findTarget(
     .map((name) => memberAddress(objects.identity, "store", name).replace(/\d+$/, String(PORTS.etcd)));
   const target = { name: keyspaceNameOf(keyspace), addresses, tls: { ca: trust, cert, key: privateKey } };
   return found(target, () => deps.connectData.keyspace({ ...target, dial: pd.dial }));
+}
+
+/**
+ * A primary and its standby may be in namespaces of different names, while tenants keep theirs. So an object in the
+ * cluster's own namespace succeeds any namespace that is not a tenant, and a tenant's object succeeds none.
+ */
+function isOtherClusterNamespace(manager: string, data: RheaDataObject, { object }: ClusterObjects): boolean {
+  const isTenant = object.spec.dataGrants?.some(({ namespace }) => managerOf(namespace) === manager) === true;
+  return !isCrossNamespace(data) && manager.startsWith(managerOf("")) && !isTenant;
 }
 
 /** A foreground deletion removes a keyspace's Secrets first. An open connection can still release the keys. */

@@ -4,7 +4,7 @@ import { Informer, RESOURCES, type Change, type KubeObject, type Resource } from
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "../controller.js";
-import { CLUSTERS } from "../deps.js";
+import { CLUSTERS, type RheaClusterObject } from "../deps.js";
 import { waitUntilListable } from "../wait-until-listable.js";
 import { Connections } from "./connections.js";
 import { KEYSPACES } from "./observed.js";
@@ -90,7 +90,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
 /**
  * Returns the cluster whose keyspaces must be reconciled after a change, if any. Status updates are ignored, because
  * they come every few seconds. A keyspace that waits for its cluster's restore, which the status reports, polls
- * instead.
+ * instead. A change of role does count, because clients wait for it.
  */
 function changedCluster(
   resource: Resource<KubeObject>,
@@ -101,6 +101,9 @@ function changedCluster(
     const cluster = labels?.[CLUSTER_LABEL];
     return cluster !== undefined && name === caSecretName({ name: cluster }) ? cluster : undefined;
   }
+  const primaryOf = (cluster: KubeObject | undefined) =>
+    (cluster as RheaClusterObject | undefined)?.status?.conditions?.find(({ type }) => type === "Primary")?.status;
+  if (resource === CLUSTERS && primaryOf(object) !== primaryOf(previous)) return name;
   const isSame =
     generation === previous?.metadata?.generation && deletionTimestamp === previous?.metadata?.deletionTimestamp;
   return resource === CLUSTERS && (kind !== "updated" || !isSame) ? name : undefined;

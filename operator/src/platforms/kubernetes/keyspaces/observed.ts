@@ -34,6 +34,10 @@ export interface ObservedCluster {
   /** Its restore has not finished, so a keyspace that is absent may yet appear. */
   readonly isRestoring: boolean;
   readonly hasRestoreFrom: boolean;
+  /** It is not the primary, so its data is frozen. */
+  readonly isStandby: boolean;
+  /** It is or has a standby, so its data may name the objects of the other cluster as owners. */
+  readonly isMirrored: boolean;
   /** Whether the Service leads to any store. */
   readonly hasEndpoint: boolean;
   readonly url: string;
@@ -86,6 +90,7 @@ export type Step =
  */
 export const REASONS = {
   Ready: "ready",
+  Standby: "ready",
   Preparing: "waiting",
   Loading: "waiting",
   Restoring: "waiting",
@@ -174,12 +179,15 @@ export function observeCluster(
   wallMs: number,
 ): ObservedCluster {
   const { desired, identity, pods } = objects;
+  const gate = gateOf(objects.object.spec, objects.object.status?.conditions);
   return {
     isEtcdEnabled: desired.etcd !== undefined,
     // From the spec, because disabling etcd does not withdraw permission.
     allowedNamespaces: objects.object.spec.etcd?.allowedNamespaces ?? [],
     isPaused: modeNow(desired, wallMs) !== "Reconcile",
-    isRestoring: gateOf(objects.object.spec, objects.object.status?.conditions) !== "open",
+    isRestoring: gate !== "open" && gate !== "standby",
+    isStandby: gate === "standby",
+    isMirrored: objects.object.status?.standby !== undefined,
     hasRestoreFrom: objects.object.spec.restoreFrom !== undefined,
     hasEndpoint: [...pods.store.values()].some(
       ({ spec, status }) =>

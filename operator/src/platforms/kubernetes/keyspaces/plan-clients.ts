@@ -42,10 +42,15 @@ export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): K
   });
 }
 
+export function checkClientCa({ clientCA }: RheaKeyspaceSpec): Readiness | undefined {
+  const given = readClientCas(clientCA);
+  return typeof given === "string" ? readiness("ClientCaInvalid", `spec.clientCA ${given}`) : undefined;
+}
+
 /** Reports the fields that {@link clientChanges} could not apply. */
 export function checkClientFields(spec: RheaKeyspaceSpec, info: KeyspaceInfo): Readiness | undefined {
-  const given = readClientCas(spec.clientCA);
-  if (typeof given === "string") return readiness("ClientCaInvalid", `spec.clientCA ${given}`);
+  const invalid = checkClientCa(spec);
+  if (invalid !== undefined) return invalid;
   const fields = LEVEL_8_FIELDS.filter((field) => spec[field] !== undefined).join(", ");
   if (hasLevel8(info) || fields === "") return undefined;
   return readiness(

@@ -3,7 +3,7 @@
  *
  * The order of the steps makes a crash between any two safe. The finalizer is set before the keyspace is created or
  * adopted. Its ID is then recorded in the status and in an annotation, before it gets certificates. The keyspace trusts
- * a CA before a client's certificate is issued from it.
+ * a CA before a client's certificate is issued from it, except on a standby, which admits nobody yet.
  *
  * Once an ID is recorded, a missing keyspace is never created again. Another of the same name is adopted only if it is
  * a restored copy, or the user changes the annotation. Clients would otherwise get empty or foreign data without
@@ -11,7 +11,7 @@
  */
 import { KeyspaceState, type KeyspaceChange, type KeyspaceInfo } from "@rhea/client";
 import { weightOf } from "@rhea/proto";
-import { clusterNamespaceOf, namespaceProblem, reservedNameProblem } from "../../../api/index.js";
+import { KEYSPACE_KIND, clusterNamespaceOf, namespaceProblem, reservedNameProblem } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
 import { keyspaceSettings, changedTokenTtl } from "../../keyspace-settings.js";
@@ -24,7 +24,7 @@ import {
   type Step,
   type Readiness,
 } from "./observed.js";
-import { checkClientFields, clientChanges } from "./plan-clients.js";
+import { checkClientCa, checkClientFields, clientChanges } from "./plan-clients.js";
 import { secretConflictOf, planSecrets, planRenewals, checkRevocation } from "./plan-secrets.js";
 
 /** Returns the next step, or the Ready condition if there is none. */
@@ -57,9 +57,22 @@ function planLiveObject(observed: ObservedKeyspace): Step | Readiness {
     return readiness("EtcdDisabled", `${named} serves no keyspaces: set its spec.etcd.enabled to true`);
   if (cluster.isRestoring) return readiness("ClusterRestoring", `${named} is being restored`);
   if (cluster.trust === "") return readiness("Preparing", `${named} has no CA yet`);
-  const next = planKeyspaceItself(observed, cluster);
+  const next = cluster.isStandby ? planOnStandby(observed, cluster) : planKeyspaceItself(observed, cluster);
   // Certificates expire and the cluster's CA rotates even while the keyspace is not ready.
   return next.kind === "readiness" ? (planRenewals(observed, cluster) ?? next) : next;
+}
+
+/** Issues the Secrets, so that clients can be deployed before a promotion. The keyspace is adopted after it. */
+function planOnStandby(observed: ObservedKeyspace, cluster: ObservedCluster): Step | Readiness {
+  const { spec } = observed.object;
+  return (
+    planSecrets(observed, cluster) ??
+    checkClientCa(spec) ??
+    readiness(
+      "Standby",
+      `RheaCluster ${spec.clusterName} is not the primary: the keyspace is served after its promotion`,
+    )
+  );
 }
 
 /**
@@ -124,9 +137,11 @@ function restoring({ spec }: RheaKeyspaceObject): Readiness | undefined {
 
 /**
  * A restore gives a keyspace a new ID and keeps its owner. After the loss of a namespace, the owner's UID is new too.
+ * After a switchover, the owner is this object's counterpart at the other cluster: no other gets this keyspace's name.
  */
 function isRestoredCopy(object: RheaKeyspaceObject, cluster: ObservedCluster, { owner, state }: KeyspaceInfo): boolean {
   if (state !== KeyspaceState.KEYSPACE_SERVING) return false;
+  if (cluster.isMirrored && owner.startsWith(`${KEYSPACE_KIND} `)) return true;
   const withoutUid = ownerText({ ...object, metadata: { ...object.metadata, uid: "" } });
   return owner === ownerText(object) || (cluster.hasRestoreFrom && owner.startsWith(withoutUid));
 }
@@ -205,6 +220,11 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
     const warning = `RheaCluster ${object.spec.clusterName} is ${observed.isClusterWatched ? "gone" : "not watched"}: if its volumes are kept, they keep the keyspace and its trust in this CA`;
     return { kind: "removeFinalizer", warning };
   }
+  if (cluster.isStandby)
+    return {
+      kind: "removeFinalizer",
+      warning: `RheaCluster ${object.spec.clusterName} is not the primary, so the keyspace is unchanged`,
+    };
   if (lookup.kind === "unknown") return readiness("NoAnswer", lookup.why);
   if (lookup.kind === "absent") return { kind: "removeFinalizer" };
   const refusal = namespaceProblem(object, cluster.allowedNamespaces);

@@ -6,6 +6,7 @@
  */
 import { RheaError } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf } from "../../../api/index.js";
+import { gateOf } from "../../../backup/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
@@ -71,6 +72,8 @@ export async function reconcileKeyspace(
     return { requeueAfterMs: WAITING_MS };
   const cluster = gather(deps, source?.caches.rheaclusters.store.get(`${clusterNamespace}/${object.spec.clusterName}`));
   const admin = () => {
+    if (cluster !== undefined && gateOf(cluster.object.spec, cluster.object.status?.conditions) === "standby")
+      throw new RheaError("UNAVAILABLE", `RheaCluster ${object.spec.clusterName} is not the primary`);
     const client = cluster && source?.connections.to(cluster);
     if (client !== undefined) return client;
     throw new RheaError("UNAVAILABLE", `RheaCluster ${object.spec.clusterName} is not running: see its status`);

@@ -39,7 +39,7 @@ export function keyspaceStatus(
     id,
     // An older CRD would reject this field, but has no clusterNamespace either.
     keyspaceName: isCrossNamespace(object) ? keyspaceNameOf(object) : undefined,
-    ...(id === undefined
+    ...(id === undefined && condition.reason !== "Standby"
       ? {}
       : { endpoints: cluster?.url ?? live.endpoints, secretName: client, issuerSecretName: issuer }),
     quota: info === undefined ? live.quota : exactQuantity(info.settings?.quotaBytes ?? 0),

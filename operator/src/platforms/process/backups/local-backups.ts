@@ -1,12 +1,12 @@
 /**
- * Applies `spec.backup`, `spec.restoreFrom` and the RheaBackup documents of a cluster file.
+ * Applies `spec.backup`, `spec.restoreFrom`, `spec.standby` and the RheaBackup documents of a cluster file.
  *
  * The reconcile loop calls `accept` and `sync`, never concurrently. The restore runs only while PD marks the new
  * cluster as closed to clients (`gate`), and backups start only once it is open, so a half-restored cluster is never
  * archived. A RheaBackup's result, even a failure, is saved in the state file, and that name never runs again. One that
  * is interrupted before that runs again at the next start.
  */
-import type { ClusterBackupStatus, ClusterManifests } from "../../../api/index.js";
+import type { ClusterBackupStatus, ClusterManifests, StandbyStatus } from "../../../api/index.js";
 import {
   agentJob,
   backupHealth,
@@ -16,6 +16,7 @@ import {
   onDemandStatus,
   parseAgentReport,
   restoredCondition,
+  standbyHealth,
   withBackupConditions,
   type BackupCondition,
   type Gate,
@@ -41,6 +42,7 @@ export class LocalBackups {
   #names: readonly string[] = [];
   #conditions: readonly BackupCondition[] = [];
   #status: ClusterBackupStatus | undefined;
+  #standby: StandbyStatus | undefined;
 
   constructor(platform: Platform, jobs: LocalJobs, onEvent: (line: string) => void) {
     this.#platform = platform;
@@ -61,7 +63,12 @@ export class LocalBackups {
     this.#jobs.secrets = secrets ?? new Map();
   }
 
-  /** Restored and BackupHealthy, as of the last sync. */
+  /** Whether the cluster is not the primary, so that its keyspaces and data cannot be changed. */
+  get isStandby(): boolean {
+    return gateOf(this.#platform.state.accepted.spec, this.#conditions) === "standby";
+  }
+
+  /** Restored, BackupHealthy and Primary, as of the last sync. */
   get conditions(): readonly BackupCondition[] {
     return this.#conditions;
   }
@@ -84,11 +91,12 @@ export class LocalBackups {
       this.#conditions,
       view,
     );
-    if (plan.mode === "Reconcile" && (spec.backup === undefined || gate !== "open")) await this.#jobs.stop(AGENT);
+    const needsAgent = gate === "standby" || (gate === "open" && spec.backup !== undefined);
+    if (plan.mode === "Reconcile" && !needsAgent) await this.#jobs.stop(AGENT);
     const canBackUp = canStart && gate === "open";
     const agent =
-      spec.backup !== undefined && canBackUp
-        ? await this.#jobs.ensure(AGENT, agentJob(spec.backup))
+      spec.backup !== undefined && canStart && needsAgent
+        ? await this.#jobs.ensure(AGENT, agentJob(spec.backup, spec.standby))
         : this.#jobs.state(AGENT);
     const address = agent.kind === "running" ? this.#jobs.statusAddress(AGENT) : undefined;
     // The condition reports an agent that does not answer.
@@ -106,7 +114,9 @@ export class LocalBackups {
         wallMs: Date.now(),
       });
     this.#status = health?.status;
-    this.#setConditions([restored, health?.condition].filter((each) => each !== undefined));
+    const standby = standbyHealth({ spec, gate, agent, report, before: this.#standby, wallMs: Date.now() });
+    this.#standby = standby?.status;
+    this.#setConditions([restored, health?.condition, standby?.condition].filter((each) => each !== undefined));
     const problems = health?.condition.status === "False" ? [`backup: ${health.condition.message}`] : [];
     for (const name of canBackUp ? this.#names : []) {
       const error = await this.#syncOnDemand(name);
@@ -114,7 +124,7 @@ export class LocalBackups {
     }
     this.problems = problems;
     return withBackupConditions(
-      { ...plan, status: { ...plan.status, ...defined({ backup: this.#status }) } },
+      { ...plan, status: { ...plan.status, ...defined({ backup: this.#status, standby: this.#standby }) } },
       this.#conditions,
     );
   }

@@ -17,6 +17,7 @@ import {
   type Resource,
 } from "../../../../kube/index.js";
 import { buildSecret, secretTexts } from "../../../../specs/index.js";
+import { CLUSTERS } from "../../deps.js";
 import { containerWith, makeFixture, metadataOf } from "../../testing/platform-fixture.js";
 import { Connections } from "../connections.js";
 import { KEYSPACES } from "../observed.js";
@@ -71,6 +72,12 @@ export class KeyspaceFixture {
       spec: { clusterName: "demo", ...spec },
     });
     return this;
+  }
+
+  /** Gives the cluster the status of one that is or has a standby. */
+  setRole(role: "Primary" | "Standby"): void {
+    const conditions = [{ type: "Primary", status: role === "Primary" ? "True" : "False" }];
+    this.api.edit(CLUSTERS, "demo", { status: { conditions, standby: { role } } });
   }
 
   async newCa(): Promise<string> {

@@ -26,6 +26,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),
   etcd: () => import("./etcd.js"),
+  "large-keyspace": () => import("./large-keyspace.js"),
   "check-perf": () => import("./check-perf.js"),
   migration: () => import("./migration.js"),
   gateway: () => import("./gateway.js"),

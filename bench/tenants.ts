@@ -5,10 +5,11 @@
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { hasGo } from "../e2e/harness/go.js";
+import { withGoProgram } from "./etcd/go-program.js";
 import { etcdOf } from "./etcd/subjects.js";
 import { refuse, row, say, sayMachine, wholeNumber } from "./report.js";
 import { withEtcdClusters, withKeyspaces, type Servers } from "./tenants/clusters.js";
-import { runLoader, withLoader, type Result, type Settings } from "./tenants/loader.js";
+import { runLoader, type Result, type Settings } from "./tenants/loader.js";
 import { mixed } from "./tenants/mixed.js";
 import { overload } from "./tenants/overload.js";
 import { watchStealTime } from "./tenants/steal-time.js";
@@ -74,7 +75,7 @@ if (scenarios.some((name) => name.startsWith("etcd:")) && spawnSync(flags.etcd, 
 // Each etcd cluster has its own signal handlers.
 process.setMaxListeners(0);
 sayMachine("tenants: PD and 3 stores, or 3 members of etcd per tenant");
-await withLoader(async (loader) => {
+await withGoProgram("./tenants", async (loader) => {
   for (let round = 0; round < rounds; round++) {
     for (const name of scenarios) {
       await run(name, { ...times, storeCores, loader }).catch((error: unknown) => {

@@ -1,13 +1,10 @@
 /** Builds and runs load/main.go, which uses etcd's own Go client. */
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { promisify } from "node:util";
 import { say } from "../report.js";
+import { withGoProgram } from "./go-program.js";
 import type { Subject } from "./subjects.js";
 
-const SOURCE = new URL("load", import.meta.url);
 const run = promisify(execFile);
 
 /** A line of the load program. */
@@ -24,12 +21,9 @@ interface Cell {
 
 type LoadProgram = (subject: Subject, flags: Readonly<Record<string, unknown>>) => Promise<Cell[]>;
 
-export async function withLoadProgram(use: (load: LoadProgram) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
-  const program = join(folder, "load");
-  try {
-    await run("go", ["build", "-o", program, "."], { cwd: SOURCE });
-    await use(async ({ endpoints, pids }, flags) => {
+export function withLoadProgram(use: (load: LoadProgram) => Promise<void>): Promise<void> {
+  return withGoProgram(".", (program) =>
+    use(async ({ endpoints, pids }, flags) => {
       const all = Object.entries({ ...flags, endpoints, "server-pids": [...pids.values()] });
       const running = run(
         program,
@@ -41,8 +35,6 @@ export async function withLoadProgram(use: (load: LoadProgram) => Promise<void>)
       const { stdout } = await running;
       const lines = stdout.trim().split("\n");
       return lines.map((line) => JSON.parse(line) as Cell).filter(({ op }) => op !== undefined);
-    });
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+    }),
+  );
 }

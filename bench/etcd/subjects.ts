@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DEFAULT_KEYSPACE } from "@rhea/proto";
+import { DEFAULT_KEYSPACE, type KeyspaceSettingsInit } from "@rhea/proto";
 import { freeAddresses } from "../../e2e/harness/hand-cluster.js";
 import { KeyspaceCluster } from "../../e2e/harness/keyspace-cluster.js";
 import { until } from "../../e2e/harness/process.js";
@@ -16,6 +16,10 @@ export interface Subject {
   readonly endpoints: readonly string[];
   /** Of all servers. */
   readonly pids: ReadonlyMap<string, number>;
+  /** Ends all servers with SIGKILL. */
+  kill(): Promise<void>;
+  /** Starts them again on their data. Another one may lead afterwards. */
+  start(): Promise<void>;
 }
 
 export interface System {
@@ -44,18 +48,28 @@ export function withKeyspaceCluster<T>(
 }
 
 /** The keyspace `default`, which clients reach without a proxy. */
-export const RHEA: System = {
+export const rheaWith = (settings: KeyspaceSettingsInit): System => ({
   name: "Rhea",
   use: (measure) =>
     withKeyspaceCluster(async (cluster) => {
       // Turn off leader balancing, or the store under load could become a follower during the run.
       await (await cluster.admin()).setClusterConfig({ leaderBalanceLimit: 0, hotReadLimit: 0, hotWriteLimit: 0 });
-      await cluster.create(DEFAULT_KEYSPACE);
+      await cluster.create(DEFAULT_KEYSPACE, settings);
       const { leader, voters } = await cluster.placementOf(DEFAULT_KEYSPACE);
       const stores = [leader, ...voters.filter((store) => store !== leader)];
-      return measure({ endpoints: stores.map((store) => cluster.endpointOf(store)), pids: cluster.pids });
+      const members = [...cluster.pids.keys()];
+      return measure({
+        endpoints: stores.map((store) => cluster.endpointOf(store)),
+        get pids() {
+          return cluster.pids;
+        },
+        kill: () => cluster.stop(members, "SIGKILL"),
+        start: () => cluster.start(members),
+      });
     }),
-};
+});
+
+export const RHEA = rheaWith({});
 
 async function isLeader(endpoint: string): Promise<boolean> {
   const metrics = await fetch(`http://${endpoint}/metrics`).then((response) => response.text(), String);
@@ -70,27 +84,38 @@ async function withEtcd<T>(
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const addresses = await freeAddresses(2 * STORES);
   const [clients, peers] = [addresses.slice(0, STORES), addresses.slice(STORES)];
-  const members = clients.map((client, i) => {
+  const startMember = (client: string, i: number) => {
     const flags = [
       ...[`--name=m${i}`, `--data-dir=${join(folder, `m${i}`)}`, "--logger=zap", "--log-level=fatal"],
       ...["listen-client-urls", "advertise-client-urls"].map((flag) => `--${flag}=http://${client}`),
       ...["listen-peer-urls", "initial-advertise-peer-urls"].map((flag) => `--${flag}=http://${peers[i] ?? ""}`),
       `--initial-cluster=${peers.map((peer, at) => `m${at}=http://${peer}`).join()}`,
     ];
-    return spawn(program, [...flags, ...moreFlags], { stdio: ["ignore", "ignore", "inherit"] });
-  });
-  const ended = Promise.all(members.map((member) => once(member, "close")));
+    const child = spawn(program, [...flags, ...moreFlags], { stdio: ["ignore", "ignore", "inherit"] });
+    return { child, ended: once(child, "close") };
+  };
+  let members = clients.map(startMember);
+  const kill = async () => {
+    for (const { child } of members) child.kill("SIGKILL");
+    await Promise.all(members.map(({ ended }) => ended));
+  };
   const findLeader = async () => clients[(await Promise.all(clients.map(isLeader))).indexOf(true)];
   const run = async () => {
     const leader = await until("etcd has a leader", findLeader, 60_000);
     return measure({
       endpoints: [leader, ...clients.filter((client) => client !== leader)],
-      pids: new Map(members.map(({ pid = 0 }, i) => [`m${i}`, pid])),
+      get pids() {
+        return new Map(members.map(({ child: { pid = 0 } }, i) => [`m${i}`, pid]));
+      },
+      kill,
+      async start() {
+        members = clients.map(startMember);
+        await until("etcd has a leader", findLeader, 600_000);
+      },
     });
   };
   return runThenStop(run, async () => {
-    for (const member of members) member.kill("SIGKILL");
-    await ended;
+    await kill();
     rmSync(folder, { recursive: true, force: true });
   });
 }

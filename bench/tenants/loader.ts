@@ -1,11 +1,6 @@
-/** Builds and runs the Go load generator in etcd/load/tenants. */
+/** Runs the Go load generator in etcd/load/tenants. */
 import { execFile } from "node:child_process";
-import { mkdtempSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { promisify } from "node:util";
-import { runThenStop } from "../kv/subject.js";
 
 const run = promisify(execFile);
 
@@ -28,16 +23,6 @@ export interface LoaderOptions extends Settings {
   readonly flags: readonly string[];
   /** A CPU list for taskset. */
   readonly cpus?: string | undefined;
-}
-
-export function withLoader(use: (loader: string) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
-  const buildAndUse = async () => {
-    const [loader, cwd] = [join(folder, "tenants"), new URL("../etcd/load", import.meta.url)];
-    await run("go", ["build", "-buildvcs=false", "-o", loader, "./tenants"], { cwd });
-    await use(loader);
-  };
-  return runThenStop(buildAndUse, () => rm(folder, { recursive: true, force: true }));
 }
 
 export function loaderArguments({ warmup, seconds, pids, flags, tenants }: LoaderOptions): string[] {

@@ -3,7 +3,18 @@
  * storage; this package knows nothing of raft or regions.
  */
 export type { Call, CallListener, Authenticator, Session, Status } from "./call.js";
-export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, RowIterator, Rows } from "./host.js";
+export type {
+  Committed,
+  Group,
+  GroupMember,
+  LoadedRows,
+  Host,
+  KnownStore,
+  Proposer,
+  Row,
+  RowIterator,
+  Rows,
+} from "./host.js";
 export { Keyspaces } from "./keyspaces.js";
 export type { Replica } from "./replica/replica.js";
 export { leastRevisionOf } from "./state/keyspace-state.js";

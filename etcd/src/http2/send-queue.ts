@@ -48,6 +48,12 @@ export class Sender {
     return Math.min(this.window, MAX_PAYLOAD_BYTES, this.#writeBytes - this.frames.length - FRAME_HEADER_BYTES);
   }
 
+  /** Whether all of these bytes may be framed now, in one frame or several. */
+  fits(bytes: number): boolean {
+    const framedBytes = bytes + FRAME_HEADER_BYTES * Math.ceil(bytes / MAX_PAYLOAD_BYTES);
+    return bytes <= this.window && this.frames.length + framedBytes <= this.#writeBytes;
+  }
+
   /** Fills the next write. */
   fill(): void {
     for (const sendQueue of this.ready) {
@@ -96,9 +102,12 @@ export class SendQueue {
     if (bytes.length === 0) return;
     this.#followMessages(bytes);
     const sender = this.#sender;
-    if (this.#bytes === 0 && sender.ready.size === 0 && bytes.length <= Math.min(sender.sendableBytes, this.#window)) {
-      this.#beginFrame(bytes.length);
-      sender.frames.append(bytes);
+    if (this.#bytes === 0 && sender.ready.size === 0 && bytes.length <= this.#window && sender.fits(bytes.length)) {
+      for (let at = 0; at < bytes.length; at += MAX_PAYLOAD_BYTES) {
+        const payload = bytes.length <= MAX_PAYLOAD_BYTES ? bytes : bytes.subarray(at, at + MAX_PAYLOAD_BYTES);
+        this.#beginFrame(payload.length);
+        sender.frames.append(payload);
+      }
       return;
     }
     this.#pieces.push(unpooled(bytes));

@@ -8,7 +8,7 @@ import { WriteWindow, type QueueName, type Tenant } from "@rhea/common/admission
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
-import type { Committed, Group, Host, Row, RowIterator } from "../host.js";
+import type { Committed, Group, Host, LoadedRows, Row, RowIterator } from "../host.js";
 import { ReplicaStats } from "../metrics/replica-stats.js";
 import { Backlog } from "../replies/backlog.js";
 import type { Outbox } from "../replies/outbox.js";
@@ -163,13 +163,13 @@ export class Replica implements WatchedReplica {
     return requiresLeader && this.isServing && this.health.isLeaderless && !this.health.isIsolated;
   }
 
-  readonly read = (version: Version): Uint8Array => {
+  readonly read = (version: Version, loaded?: LoadedRows): Uint8Array => {
     this.group.noteRead(version.size);
-    return this.state.read(version);
+    return this.state.read(version, loaded);
   };
 
-  prefetch(batch: readonly Version[]): Promise<void> | undefined {
-    return this.state.prefetcher.load(batch);
+  prefetch(batch: readonly Version[], into?: LoadedRows): Promise<void> | undefined {
+    return this.state.prefetcher.load(batch, "normal", into);
   }
 
   /** Encodes etcd's ResponseHeader: cluster ID (the keyspace's), member ID (the store's), revision and raft term. */
@@ -356,13 +356,17 @@ export class Replica implements WatchedReplica {
 
   async #load(): Promise<void> {
     const iterator = this.group.rows.scan("");
+    let next = this.nextRows(iterator, "apply");
     try {
-      for (let slices = 1, rows; (rows = await this.nextRows(iterator, "apply")).length > 0; slices++) {
+      for (let slices = 1, rows; (rows = await next).length > 0; slices++) {
+        // Another thread reads the next rows while these are indexed.
+        next = this.nextRows(iterator, "apply");
         for (const row of rows) this.state.restore(row);
         // Repeated, because the raft peer may have started only meanwhile.
         if (slices % LONG_LOAD_SLICES === 0) this.group.setLoading(true);
       }
     } finally {
+      await Promise.allSettled([next]);
       await iterator.close();
     }
     this.#loading = undefined;

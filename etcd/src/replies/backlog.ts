@@ -10,6 +10,8 @@ import { Queue, type MemoryBudget } from "@rhea/common/admission";
  * `small` fail.
  */
 const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;
+/** The fraction of the soft limit up to which calls may hold memory that only makes them faster. */
+const SPARE_RATIO = 1 / 4;
 /** Large range reads that may run concurrently. */
 const MAX_LARGE_RANGES = 4;
 const STALLED_MS = 5_000;
@@ -38,6 +40,12 @@ export class Backlog {
 
   get hasCapacity(): boolean {
     return this.#hasCapacity;
+  }
+
+  /** Whether this much more would leave the backlog far below the limit at which reads wait. */
+  canSpare(weight: number): boolean {
+    const scaled = (this.#budget.usedBytes + weight) / SPARE_RATIO;
+    return scaled <= WEIGHT.soft && this.#budget.canReserve(2 * scaled);
   }
 
   /** Reserves memory for a response. Returns false if the response is rejected. */

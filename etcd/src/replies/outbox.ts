@@ -9,10 +9,11 @@
 import type { TransientSet } from "@rhea/common";
 import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
+import type { LoadedRows } from "../host.js";
 import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import { laterQueue } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
-import { prefetchBatches } from "../state/version-prefetcher.js";
+import { prefetchBatches, weightOfRows } from "../state/version-prefetcher.js";
 import { ERRORS } from "../status.js";
 import { unpooled } from "../unpooled.js";
 import type { Backlog, QueuedCall } from "./backlog.js";
@@ -26,17 +27,24 @@ const TINY_BYTES = 256;
 const MAX_PRELOAD_BYTES = 16 << 20;
 /** A prefetch extends over this many queued responses, or a watch would wait once for each event. */
 const PREFETCH_REPLIES = 128;
+/**
+ * A response from this size on holds its batches itself, if memory allows. The store's cache would copy each row twice
+ * more, and evict the hot rows of all tenants.
+ */
+const LONG = { fromBytes: 1 << 20, batchWeight: 1 << 20, chunkBytes: 64 << 10 } as const;
 
 /** The response that is partly sent. */
 interface Sending {
   readonly reply: Reply;
   /** Undefined if it is dropped. */
   reader: ReplyReader | undefined;
-  /** Its reserved memory, including `preloaded`. */
+  /** Its reserved memory, including `preloaded` and `batch`. */
   weight: number;
   /** The number of versions that `reader` has yet to read. */
   unreadRows: number;
   preloaded?: Map<Version, Uint8Array>;
+  /** The current batch of a {@link LONG} response. */
+  batch?: { readonly rows: LoadedRows; readonly weight: number } | undefined;
 }
 
 /** The replica that sends the responses. */
@@ -45,8 +53,8 @@ export interface Sender {
   readonly backlog: Backlog;
   /** The replica's open calls. */
   readonly calls: TransientSet<Outbox>;
-  readonly read: (version: Version) => Uint8Array;
-  prefetch(batch: readonly Version[]): Promise<void> | undefined;
+  readonly read: (version: Version, loaded?: LoadedRows) => Uint8Array;
+  prefetch(batch: readonly Version[], into?: LoadedRows): Promise<void> | undefined;
   readonly leaderStoreId: number;
   /** Converts a thrown error to the status that the client receives. */
   statusOf(error: unknown): Status;
@@ -228,10 +236,10 @@ export class Outbox implements QueuedCall {
     if (sending === undefined) return;
     const { reply, reader } = sending;
     const usesPrefetch = reader !== undefined && sending.unreadRows > 0 && sending.preloaded === undefined;
-    if (usesPrefetch && this.#prefetchedRows <= 0) this.#prefetch(reader);
+    if (usesPrefetch && this.#prefetchedRows <= 0) this.#prefetch(sending, reader);
     if (this.#loading !== undefined) return;
-    if (reader !== undefined)
-      this.#isBlocked = !this.call.write(reader.next(usesPrefetch ? this.#prefetchedRows : Infinity));
+    const chunk = reader?.next(usesPrefetch ? this.#prefetchedRows : Infinity, sending.batch && LONG.chunkBytes);
+    if (chunk !== undefined) this.#isBlocked = !this.call.write(chunk);
     this.#hasProgressed = true;
     if (reader?.isDone === false || this.isOver) return;
     this.#sending = undefined;
@@ -240,11 +248,26 @@ export class Outbox implements QueuedCall {
     this.#sender.backlog.remove(this, sending.weight, this.#weight === 0);
   }
 
-  #prefetch(reader: ReplyReader): void {
-    const [batch = []] = prefetchBatches(this.#unreadVersions(reader));
+  #prefetch(sending: Sending, reader: ReplyReader): void {
+    const batch =
+      this.#reserveBatch(sending, reader) ?? prefetchBatches(this.#unreadVersions(reader)).next().value ?? [];
     this.#prefetchedRows = batch.length;
-    const loading = (this.#loading = this.#sender.prefetch(batch));
+    const loading = (this.#loading = this.#sender.prefetch(batch, sending.batch?.rows));
     void loading?.then(() => this.#loading === loading && this.#resume());
+  }
+
+  /** Releases a long response's last batch, and returns its next one if there is memory for it. */
+  #reserveBatch(sending: Sending, reader: ReplyReader): Version[] | undefined {
+    if (sending.reply.size < LONG.fromBytes) return undefined;
+    const { backlog } = this.#sender;
+    const [versions = []] = prefetchBatches(reader.unreadVersions(), LONG.batchWeight);
+    const [released, wanted] = [sending.batch?.weight ?? 0, weightOfRows(versions)];
+    const weight = backlog.canSpare(wanted - released) && backlog.add(this, wanted) ? wanted : 0;
+    sending.batch = weight === 0 ? undefined : { rows: new Map(), weight };
+    sending.weight += weight - released;
+    this.#weight += weight - released;
+    backlog.remove(this, released, false);
+    return sending.batch && versions;
   }
 
   *#unreadVersions(reader: ReplyReader): Iterable<Version> {
@@ -266,7 +289,7 @@ export class Outbox implements QueuedCall {
     const read = (version: Version): Uint8Array => {
       sending.unreadRows--;
       this.#prefetchedRows--;
-      return sending.preloaded?.get(version) ?? this.#sender.read(version);
+      return sending.preloaded?.get(version) ?? this.#sender.read(version, sending.batch?.rows);
     };
     sending.unreadRows = sent?.versionCount ?? 0;
     sending.reader = sent && new ReplyReader(sent, read);

@@ -16,13 +16,8 @@ const MAX_SIZE = 2 ** 31 - 1;
 const MIN_WEIGHT_LIMIT = 1 << 20;
 const HEAP_RATIO = 1 / 32;
 const WEIGHT = { field: 32, part: 10, object: 96 } as const;
-/** Limits of one chunk of a response. A longer part is sent as its own chunk, without a copy. */
+/** Default limits of one chunk of a response. A longer part is sent as its own chunk, without a copy. */
 const CHUNK = { bytes: 16 << 10, rows: 16 } as const;
-/**
- * Chunks are assembled here, because their length is known only afterwards and a full-size buffer for each would add GC
- * pauses.
- */
-const SCRATCH = Buffer.allocUnsafeSlow(CHUNK.bytes);
 
 function varintSize(value: number): number {
   let size = 1;
@@ -149,9 +144,11 @@ export class ReplyReader {
   }
 
   /** Reads at most `maxRows` versions, which must be positive while any are unread. Throws what `read` throws. */
-  next(maxRows = Infinity): Uint8Array {
+  next(maxRows = Infinity, maxBytes: number = CHUNK.bytes): Uint8Array {
     const piece =
-      this.#held !== undefined && sizeOf(this.#held) > CHUNK.bytes / 2 ? this.#takeHeld() : this.#fill(maxRows);
+      this.#held !== undefined && sizeOf(this.#held) > CHUNK.bytes / 2
+        ? this.#takeHeld()
+        : this.#fill(maxRows, maxBytes);
     this.#left -= piece.length;
     return piece;
   }
@@ -162,33 +159,41 @@ export class ReplyReader {
     return held instanceof Uint8Array ? held : this.#read(held);
   }
 
-  #fill(maxRows: number): Uint8Array {
-    const [piece, maxBytes] = [SCRATCH, Math.min(this.#left, CHUNK.bytes)];
-    let [end, rows] = [0, 0];
-    if (!this.#isBegun) end = piece.writeUInt32BE(this.#left - GRPC_PREFIX_BYTES, piece.writeUInt8(0));
-    this.#isBegun = true;
+  /** Selects the parts first, so that each is copied once, into a buffer of the exact size. */
+  #fill(maxRows: number, maxBytes: number): Uint8Array {
+    const parts: Exclude<Part, Reply>[] = [];
+    let size = this.#isBegun ? 0 : GRPC_PREFIX_BYTES;
     // The longest varint has 8 bytes.
-    while (end < maxBytes && end + 8 <= CHUNK.bytes && rows < CHUNK.rows) {
+    for (let rows = 0; size < this.#left && size + 8 <= maxBytes && rows < CHUNK.rows;) {
       const part = this.#held ?? this.#nextPart();
       this.#held = undefined;
+      if (typeof part === "number") size += varintSize(part);
+      else if (size + sizeOf(part) <= maxBytes && (part instanceof Uint8Array || rows++ < maxRows))
+        size += sizeOf(part);
+      else {
+        this.#held = part;
+        break;
+      }
+      parts.push(part);
+    }
+    return this.#encode(parts, Buffer.allocUnsafe(size));
+  }
+
+  #encode(parts: readonly Exclude<Part, Reply>[], piece: Buffer): Buffer {
+    let end = this.#isBegun ? 0 : piece.writeUInt32BE(this.#left - GRPC_PREFIX_BYTES, piece.writeUInt8(0));
+    this.#isBegun = true;
+    for (const part of parts) {
       if (typeof part === "number") {
         let rest = part;
         for (; rest >= 128; rest = Math.floor(rest / 128)) piece[end++] = (rest % 128) + 128;
         piece[end++] = rest;
-        continue;
+      } else {
+        const bytes = part instanceof Uint8Array ? part : this.#read(part);
+        piece.set(bytes, end);
+        end += bytes.length;
       }
-      if (end + sizeOf(part) > maxBytes || (rows >= maxRows && !(part instanceof Uint8Array))) {
-        this.#held = part;
-        break;
-      }
-      if (!(part instanceof Uint8Array)) rows++;
-      const bytes = part instanceof Uint8Array ? part : this.#read(part);
-      piece.set(bytes, end);
-      end += bytes.length;
     }
-    const own = Buffer.allocUnsafe(end);
-    piece.copy(own, 0, 0, end);
-    return own;
+    return piece;
   }
 
   #nextPart(): Exclude<Part, Reply> {

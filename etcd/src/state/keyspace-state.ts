@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, QUOTA_ALARM_LEVEL, toBytes } from "@rhea/proto";
 import { KeyValue, type KeyValueInit } from "@rhea/proto/etcd";
-import type { Row, Rows } from "../host.js";
+import type { LoadedRows, Row, Rows } from "../host.js";
 import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
 import { AuthStore } from "./auth-store.js";
@@ -93,7 +93,7 @@ export class KeyspaceState {
 
   constructor(rows: Rows, onWrite: (valueBytes: number) => void) {
     this.#rows = {
-      get: (key) => rows.get(key),
+      get: (key, loaded) => rows.get(key, loaded),
       put: (key, value) => {
         this.writtenBytes += key.length + (value?.length ?? 0);
         rows.put(key, value);
@@ -178,9 +178,9 @@ export class KeyspaceState {
    * A version's encoded KeyValue. It may block on the disk unless the version was prefetched. Throws
    * `compactedDuringRead` for one that is gone, and CORRUPTION.
    */
-  read(version: Version): Uint8Array {
+  read(version: Version, loaded?: LoadedRows): Uint8Array {
     if (version.isSwept) throw ERRORS.compactedDuringRead;
-    const row = this.#recentRows.get(version) ?? this.#rows.get(versionKey(version));
+    const row = this.#recentRows.get(version) ?? this.#rows.get(versionKey(version), loaded);
     if (row?.length === version.size) return row;
     const what = `the row of revision ${version.revision}.${version.sub} is ${row === undefined ? "missing" : "another"}`;
     throw new RheaError("CORRUPTION", `a keyspace's index and rows differ: ${what}; this peer must be replaced`);

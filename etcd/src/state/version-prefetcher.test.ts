@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CompareTarget } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
-import type { PrefetchPriority, Rows } from "../host.js";
+import type { LoadedRows, PrefetchPriority, Rows } from "../host.js";
 import type { Ask } from "../testing/api.js";
 import { eventsOf } from "../testing/caller.js";
 import { Rounds } from "../testing/rounds.js";
@@ -15,15 +15,21 @@ class ColdDisk {
 
   constructor(rows: Rows, stored: ReadonlyMap<string, Buffer>) {
     const [cold, cached, get] = [new Set(stored.keys()), new Set<string>(), rows.get.bind(rows)];
-    rows.get = (key) => ((this.blockingReads += Number(cold.delete(key))), get(key));
-    const load = async (keys: readonly string[], priority: PrefetchPriority) => {
+    rows.get = (key, loaded) => loaded?.get(key) ?? ((this.blockingReads += Number(cold.delete(key))), get(key));
+    const load = async (keys: readonly string[], priority: PrefetchPriority, into?: LoadedRows) => {
       await new Promise<void>((finish) => this.held.push({ keys, priority, finish }));
       for (const key of keys) {
+        const row = get(key);
+        if (into !== undefined) {
+          if (row !== undefined) into.set(key, row);
+          continue;
+        }
         cold.delete(key);
-        if ((get(key)?.length ?? 0) <= 16 << 10) cached.add(key);
+        if ((row?.length ?? 0) <= 16 << 10) cached.add(key);
       }
     };
-    rows.prefetch = (keys, priority) => (keys.every((key) => cached.has(key)) ? undefined : load(keys, priority));
+    rows.prefetch = (keys, priority, into) =>
+      keys.every((key) => cached.has(key)) ? undefined : load(keys, priority, into);
   }
 }
 
@@ -82,6 +88,31 @@ describe("cold rows of a keyspace", () => {
     call.readOn();
     assert.deepEqual(await release(), [32, 6]);
     assert.equal((await call.answer()).kvs?.length, 70);
+  });
+
+  it("bypass the cache in a long response, which reserves memory for one batch @slow", async () => {
+    await start(300, "v".repeat(7 << 10));
+    const { responses } = rig.peer(1).replica.tenant.budgets;
+    const call = rig.at(1).begin("Range", ALL, { readMs: Infinity });
+    assert.deepEqual(await release(), [128]);
+    assert.equal(responses.usedBytes >> 20, 1);
+    call.readOn();
+    assert.deepEqual(await release(), [128, 44]);
+    assert.deepEqual(await call.answer(), await rig.at(2).must("Range", ALL));
+    assert.equal(responses.usedBytes, 0);
+  });
+
+  it("hold at most 8 MiB for long responses that nobody reads, and delay no other list", async () => {
+    await start(20, "v".repeat(63 << 10));
+    const { responses } = rig.peer(1).replica.tenant.budgets;
+    const stalled = Array.from({ length: 30 }, () => rig.at(1).begin("Range", ALL, { readMs: Infinity }));
+    await release();
+    assert.equal(responses.usedBytes >> 20, 7);
+    const call = rig.at(1).begin("Range", ALL);
+    await release();
+    assert.equal((await call.answer()).kvs?.length, 20);
+    for (const one of stalled) one.cancel();
+    assert.equal(responses.usedBytes, 0);
   });
 
   for (const bytes of [1, 100_000]) {

@@ -1,5 +1,5 @@
 /** Loads the rows of versions on other threads before they are read. It affects only latency, never a result. */
-import type { PrefetchPriority, Rows } from "../host.js";
+import type { LoadedRows, PrefetchPriority, Rows } from "../host.js";
 import type { Version } from "./key-index.js";
 import { versionKey } from "./rows.js";
 
@@ -14,13 +14,17 @@ const MAX_LOADING_WEIGHT = 16 << 20;
 /** A row counts as being in memory for one to two periods after it is written. */
 const PERIOD_MS = 2_000;
 
+/** An upper bound for the memory of these versions' rows. */
+export const weightOfRows = (versions: readonly Version[]): number =>
+  versions.reduce((sum, { size }) => sum + ROW_WEIGHT + size, 0);
+
 /** Divides versions into batches to prefetch. A batch ends with the version that reaches the limit. */
-export function* prefetchBatches(versions: Iterable<Version>): Generator<Version[], void> {
+export function* prefetchBatches(versions: Iterable<Version>, maxWeight = BATCH_WEIGHT): Generator<Version[], void> {
   let batch: Version[] = [];
   let weight = 0;
   for (const version of versions) {
     batch.push(version);
-    if ((weight += ROW_WEIGHT + version.size) < BATCH_WEIGHT) continue;
+    if ((weight += ROW_WEIGHT + version.size) < maxWeight) continue;
     yield batch;
     [batch, weight] = [[], 0];
   }
@@ -42,12 +46,12 @@ export class VersionPrefetcher {
   }
 
   /** Takes one of {@link prefetchBatches}. Returns undefined if there is nothing to wait for, and never rejects. */
-  load(batch: readonly Version[], priority: PrefetchPriority = "normal"): Promise<void> | undefined {
+  load(batch: readonly Version[], priority: PrefetchPriority = "normal", into?: LoadedRows): Promise<void> | undefined {
     if (this.#loadingWeight[priority] >= MAX_LOADING_WEIGHT) return undefined;
     const cold = batch.filter((version) => !version.isSwept && !this.#isRecent(version));
-    const loading = cold.length === 0 ? undefined : this.#rows.prefetch?.(cold.map(versionKey), priority);
+    const loading = cold.length === 0 ? undefined : this.#rows.prefetch?.(cold.map(versionKey), priority, into);
     if (loading === undefined) return undefined;
-    const weight = cold.reduce((sum, { size }) => sum + ROW_WEIGHT + size, 0);
+    const weight = weightOfRows(cold);
     this.#loadingWeight[priority] += weight;
     this.onLoad(cold.length);
     const onLoaded = (): void => {

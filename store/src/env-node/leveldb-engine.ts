@@ -173,8 +173,8 @@ class LevelKv implements KvEngine {
     return value;
   }
 
-  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
-    return this.#prefetcher.prefetch(keys, priority);
+  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
+    return this.#prefetcher.prefetch(keys, priority, into);
   }
 
   noteLargeRow(key: string): void {

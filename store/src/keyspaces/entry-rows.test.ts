@@ -10,6 +10,18 @@ const KEYS = Array.from({ length: 3_000 }, (_, n) => `k\xff${String(n).padStart(
 const run = fc.record({ from: fc.nat(2_999), count: fc.nat(900), length: fc.constantFrom(null, 0, 9, 30, 3_000) });
 
 describe("the rows of a keyspace's entry", () => {
+  it("are not prefetched until the engine has them, since it may hold older rows under their keys", async () => {
+    const kv = createFakeKv();
+    const prefetched: string[] = [];
+    kv.prefetch = async (keys) => void prefetched.push(...keys);
+    const overlay = await openOverlay(kv);
+    overlay.put("published", Buffer.of(1));
+    const rows = new EntryRows(overlay);
+    for (const key of KEYS) rows.put(key, Buffer.of(1));
+    await rows.prefetch([...KEYS, "published", "stored"], "normal", new Map());
+    assert.deepEqual(prefetched, ["stored"]);
+  });
+
   it("equal a plain map, however many they are, and show only when they are published @slow", async function () {
     this.timeout(60_000);
     const property = fc.asyncProperty(fc.array(run, { minLength: 6 }), async (runs) => {

@@ -3,6 +3,7 @@
  * replay would apply the entry on top of a part of itself.
  */
 import type { ChangedKeys } from "../key-tracking/changed-keys.js";
+import type { PrefetchPriority } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { PackedLayer } from "../overlay/packed-layer.js";
 
@@ -29,6 +30,12 @@ export class EntryRows {
   get(key: string): Buffer | undefined {
     if (this.count > 0 && this.#unpacked.has(key)) return this.#unpacked.get(key);
     return this.#packed?.get(key) ?? this.#overlay.get(key);
+  }
+
+  /** See `KvEngine.prefetch`. It skips buffered rows, for whose keys the engine may still have older ones. */
+  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
+    const isPublished = (key: string): boolean => !this.#unpacked.has(key) && this.#packed?.has(key) !== true;
+    return this.#overlay.prefetch(this.count === 0 ? keys : keys.filter(isPublished), priority, into);
   }
 
   put(key: string, value: Buffer | undefined): void {

@@ -1,6 +1,6 @@
 /** Adapts a region to the raft (`Group`) and storage (`Rows`) interfaces on which an etcd keyspace runs. */
 import { RheaError } from "@rhea/common";
-import type { Group, GroupMember, Proposer, RowIterator, Rows } from "@rhea/etcd";
+import type { Group, GroupMember, LoadedRows, Proposer, RowIterator, Rows } from "@rhea/etcd";
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
 import { KEYSPACES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
@@ -141,16 +141,17 @@ export class RegionGroup implements Group, Rows {
     this.#region.reportFault(error);
   }
 
-  get(name: string): Buffer | undefined {
+  get(name: string, loaded?: LoadedRows): Buffer | undefined {
     const key = this.#prefix + name;
-    const envelope = this.#pending.get(key);
+    const envelope = loaded?.get(key) ?? this.#pending.get(key);
     return envelope && decodeEnvelope(key, envelope);
   }
 
-  prefetch(names: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
-    return this.#region.context.kv.prefetch?.(
+  prefetch(names: readonly string[], priority: PrefetchPriority, into?: LoadedRows): Promise<void> | undefined {
+    return this.#pending.prefetch(
       names.map((name) => this.#prefix + name),
       priority,
+      into,
     );
   }
 

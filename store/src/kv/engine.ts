@@ -109,8 +109,11 @@ export interface KvEngine {
    * Loads rows without blocking, so that gets soon afterwards, also on snapshots, wait for no disk. Returns undefined
    * if all are cached. It affects only latency: it never rejects, and may stop after a few MiB. An engine that has all
    * rows in memory lacks it.
+   *
+   * With `into`, the rows that it loads go there instead of into the cache, and the caller gets the others as usual.
+   * Nothing updates that map, so use it only for rows that exist and do not change.
    */
-  prefetch?(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined;
+  prefetch?(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined;
   /** Names a stored row of {@link LARGE_ROW_BYTES} or more after a start, so that few are prefetched at once. */
   noteLargeRow?(key: string): void;
   /** How many more bytes it takes before writes stall; Infinity while its background work keeps up. */

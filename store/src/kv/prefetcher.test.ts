@@ -75,6 +75,17 @@ describe("the prefetcher", () => {
     assert.ok(prefetcher.prefetch(["k3"], "normal"));
   });
 
+  it("gives rows to a reader that holds them itself, and caches only those that others ask for", async () => {
+    const { prefetcher, cached, finishAll } = create();
+    const rows = new Map<string, Buffer>();
+    await Promise.all([
+      prefetcher.prefetch(["a", "b"], "normal", rows),
+      prefetcher.prefetch(["a"], "normal"),
+      finishAll(),
+    ]);
+    assert.deepEqual([[...rows.keys()], [...cached]], [["a", "b"], ["a"]]);
+  });
+
   it("caches nothing of a read that fails", async () => {
     const { prefetcher, reads, cached } = create();
     const done = prefetcher.prefetch(["a"], "normal");

@@ -25,6 +25,8 @@ const RECENT_BYTES = 16 << 20;
 interface Request {
   /** The keys that no read has taken yet, in reverse order. */
   readonly keys: string[];
+  /** Takes the loaded rows in place of the cache. */
+  readonly into: Map<string, Buffer> | undefined;
   readonly resolve: () => void;
   loadingKeys: number;
   loadedBytes: number;
@@ -50,14 +52,14 @@ export class Prefetcher {
   }
 
   /** See `KvEngine.prefetch`. */
-  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
     const missing = keys.filter((key) => !this.#isCached(key));
     if (missing.length === 0) return undefined;
     this.#queuedKeys += missing.length;
     if (!this.#isScheduled) void Promise.resolve().then(() => this.#startReads());
     this.#isScheduled = true;
     return new Promise((resolve) => {
-      this.#queues[priority].push({ keys: missing.reverse(), resolve, loadingKeys: 0, loadedBytes: 0 });
+      this.#queues[priority].push({ keys: missing.reverse(), into, resolve, loadingKeys: 0, loadedBytes: 0 });
     });
   }
 
@@ -110,7 +112,7 @@ export class Prefetcher {
       }
       request.loadingKeys++;
       requests.push(request);
-      this.#loading.set(key, keys);
+      if (request.into === undefined) this.#loading.set(key, keys);
       if (keys.push(key) >= maxKeys || this.#largeRows.has(key)) break;
     }
     if (keys.length > 0) void this.#read(keys, requests);
@@ -123,7 +125,9 @@ export class Prefetcher {
     this.#reads--;
     for (const [at, request] of requests.entries()) {
       const [key = "", value] = [keys[at], values?.[at]];
-      if (this.#loading.get(key) === keys && this.#loading.delete(key) && values !== undefined) {
+      if (request.into !== undefined) {
+        if (value !== undefined) request.into.set(key, value);
+      } else if (this.#loading.get(key) === keys && this.#loading.delete(key) && values !== undefined) {
         this.#noteUse(key, value?.length ?? 0);
         this.#options.onLoaded(key, value);
       }

@@ -173,10 +173,10 @@ export class Overlay {
   }
 
   /** See {@link KvEngine.prefetch}. */
-  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
     const isInEngine = (key: string): boolean =>
       !this.#current.has(key) && !this.#sealed.some((layer) => layer.has(key));
-    return this.#kv.prefetch?.(keys.filter(isInEngine), priority);
+    return this.#kv.prefetch?.(keys.filter(isInEngine), priority, into);
   }
 
   /**

@@ -59,8 +59,8 @@ export class FilteredKv implements KvEngine {
     return getVisible(this.unfiltered, this.tombstones, key);
   }
 
-  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
-    return this.unfiltered.prefetch?.(keys, priority);
+  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
+    return this.unfiltered.prefetch?.(keys, priority, into);
   }
 
   noteLargeRow(key: string): void {

@@ -2,10 +2,9 @@
  * One HTTP/2 connection of the etcd port, after its preface. It schedules parsing, writes and listener events in the
  * keyspace's CPU share, and enforces timeouts.
  */
-import { InvariantError, RheaError, TransientMap, type Logger } from "@rhea/common";
+import { InvariantError, RheaError, TransientMap, Semaphore, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
 import { CODE } from "../status.js";
-import { ByteSemaphore } from "./byte-semaphore.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
 import type { KeyspaceUsage } from "./memory-account.js";
@@ -65,10 +64,10 @@ export interface ConnectionDependencies {
 
 export class Connection implements StreamHost {
   readonly sender: Sender;
-  readonly semaphore: ByteSemaphore;
   readonly pings: PingAcks;
   heldBytes = 0;
   readonly streams = new TransientMap<number, Stream>();
+  readonly #requestBytes = new Semaphore(PER_CONNECTION.requestBytes);
   readonly #link: Link;
   readonly #session: Session;
   readonly #pages: Pages;
@@ -102,7 +101,6 @@ export class Connection implements StreamHost {
     session.onConnected?.(load);
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
-    this.semaphore = new ByteSemaphore(PER_CONNECTION.requestBytes, load.requests);
     this.pings = new PingAcks(this.#frames, time);
     this.#receiver = new Receiver(this);
   }
@@ -211,6 +209,18 @@ export class Connection implements StreamHost {
 
   isBackedUp(): boolean {
     return this.#link.isBackedUp;
+  }
+
+  reserve(bytes: number, onGranted: () => void): () => void {
+    let releaseShared: (() => void) | undefined;
+    const release = this.#requestBytes.acquire(
+      bytes,
+      () => (releaseShared = this.#load.requests.acquire(bytes, onGranted)),
+    );
+    return () => {
+      releaseShared?.();
+      release();
+    };
   }
 
   wake(): void {

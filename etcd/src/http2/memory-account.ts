@@ -1,6 +1,6 @@
 /** Memory accounting for the etcd port's connections, per keyspace and in total. */
+import { Semaphore } from "@rhea/common";
 import type { PortMemory } from "../call.js";
-import { ByteSemaphore } from "./byte-semaphore.js";
 import { PER_KEYSPACE } from "./limits.js";
 
 /**
@@ -57,7 +57,7 @@ export class MemoryAccount implements PortMemory {
 export class KeyspaceUsage extends MemoryAccount {
   connections = 0;
   calls = 0;
-  readonly requests = new ByteSemaphore(PER_KEYSPACE.requestBytes);
+  readonly requests = new Semaphore(PER_KEYSPACE.requestBytes);
 
   constructor(port: MemoryAccount) {
     super("its keyspace", PER_KEYSPACE.heldBytes, port);

@@ -5,7 +5,6 @@
 import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { messageTooLarge, type Status } from "../call.js";
 import { CODE } from "../status.js";
-import type { ByteSemaphore } from "./byte-semaphore.js";
 import { decompress } from "./decompress.js";
 import type { FrameReader } from "./frame-reader.js";
 import type { FrameWriter } from "./frame-writer.js";
@@ -16,11 +15,12 @@ const WINDOW_BYTES = PER_CALL.windowBytes;
 /** A call's connection. */
 export interface RequestReaderHost {
   readonly maxMessageBytes: number;
-  readonly semaphore: ByteSemaphore;
   /** Memory of its calls and their unfinished requests. */
   heldBytes: number;
   /** Schedules a write, and a check of the memory limits. */
   wake(): void;
+  /** Acquires from the semaphores of the connection and then of its keyspace, as `Semaphore.acquire` does. */
+  reserve(bytes: number, onGranted: () => void): () => void;
 }
 
 export class RequestReader {
@@ -95,7 +95,7 @@ export class RequestReader {
       this.#growWindow();
     } else if (this.#release === undefined) {
       this.onResponse();
-      this.#release = this.#host.semaphore.acquire(this.#length, () => {
+      this.#release = this.#host.reserve(this.#length, () => {
         this.#hasReservation = true;
         this.#growWindow();
       });

@@ -1,7 +1,7 @@
 /** `If-Match` and `If-None-Match` (RFC 9110, section 13), as conditions on a key's version. */
 import type { IncomingHttpHeaders } from "node:http";
 import { RheaError, type RheaClient, type VersionCondition } from "@rhea/client";
-import { toLatin1 } from "@rhea/common";
+import { toLatin1, KeyedQueue } from "@rhea/common";
 import { Type } from "@sinclair/typebox";
 import { Problem, invalid } from "../http/problem.js";
 import type { Call } from "../http/route.js";
@@ -54,18 +54,13 @@ export function preconditionFailed(version: string | null): Problem {
   return new Problem("CONDITION_FAILED", `the precondition does not hold: the key ${state}`);
 }
 
-const queues = new WeakMap<RheaClient, Map<string, Promise<unknown>>>();
+const queues = new WeakMap<RheaClient, KeyedQueue<string>>();
 
 /** Runs one task at a time for each key. Otherwise n callers that read and then write would need n² attempts. */
-async function serialized<T>({ kv, key }: Call, task: () => Promise<T>): Promise<T> {
-  const [lastByKey, name] = [queues.get(kv) ?? new Map<string, Promise<unknown>>(), toLatin1(key)];
-  const result = lastByKey.get(name)?.then(task, task) ?? task();
-  queues.set(kv, lastByKey.set(name, result));
-  try {
-    return await result;
-  } finally {
-    if (lastByKey.get(name) === result) lastByKey.delete(name);
-  }
+function serialized<T>({ kv, key }: Call, task: () => Promise<T>): Promise<T> {
+  const queue = queues.get(kv) ?? new KeyedQueue<string>();
+  queues.set(kv, queue);
+  return queue.run(toLatin1(key), task);
 }
 
 /**

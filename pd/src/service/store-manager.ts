@@ -2,7 +2,7 @@
  * The lifecycle of stores on PD's leader: registration, durable changes of their records, and the step from drained to
  * tombstone.
  */
-import { RheaError, type Logger } from "@rhea/common";
+import { RheaError, KeyedQueue, type Logger } from "@rhea/common";
 import type { StoreInit } from "@rhea/proto";
 import {
   stateForWire,
@@ -20,7 +20,6 @@ import { requireAdmissible, requireLevel } from "./identity-rules.js";
 import { undoRetirement } from "./stale-store.js";
 import type { MetadataLoss } from "./metadata-loss.js";
 import type { SessionTable } from "./sessions.js";
-import { StoreUpdateQueue } from "./store-update-queue.js";
 import type { ConfigManager } from "./config-manager.js";
 
 /** Minimum interval between two writes of a store's log position. */
@@ -46,7 +45,8 @@ interface Dependencies {
 export class StoreManager {
   readonly #pd: Dependencies;
   readonly #savedFrames = new Map<number, { readonly logFrame: number; readonly atMs: number }>();
-  readonly #updateQueue = new StoreUpdateQueue();
+  /** By store. Otherwise an earlier write could overwrite a later one, or a drain be both cancelled and finished. */
+  readonly #updateQueue = new KeyedQueue<number>();
   readonly #tombstoning = new Set<number>();
   /** Stores whose record is newer in memory than on disk. */
   readonly #unsaved = new Set<number>();

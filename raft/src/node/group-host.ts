@@ -2,14 +2,13 @@
  * The interface through which a `Group` calls its host, which runs all groups of the process. A separate file avoids an
  * import cycle.
  */
-import type { RheaError } from "@rhea/common";
+import type { RheaError, Semaphore } from "@rhea/common";
 import type { HardState, Message, PeerId } from "../core/types.js";
 import type { LogRecord } from "../log/api.js";
 import type { HostLimits, RaftHostOptions } from "./api.js";
 import type { InstalledSnapshot } from "./apply.js";
 import type { ProposalBudget } from "./clients/proposal-budget.js";
 import type { MemberList } from "./members/membership.js";
-import type { SaveSemaphore } from "./saved-snapshots/save-semaphore.js";
 import type { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
 import type { StoreLoads } from "./messages/store-loads.js";
 
@@ -90,7 +89,7 @@ export interface GroupHost<Group> {
   };
   readonly registry: GroupLifecycleHost<Group>;
   /** Limits the snapshots saved at once in this process. */
-  readonly saveSemaphore: SaveSemaphore;
+  readonly saveSemaphore: Semaphore;
   /** Bounds the proposals of all groups of this process. */
   readonly proposalBudget: ProposalBudget;
   /** The inflight bytes per destination store, over all groups. */

@@ -5,7 +5,7 @@
  * The components refer to each other through callbacks, some of which name a component that is created later. A
  * constructor must therefore not invoke those. After a fatal error or `close`, a host cannot be started again.
  */
-import { rateLimitedLogger, type Logger, type RpcServer } from "@rhea/common";
+import { rateLimitedLogger, Semaphore, type Logger, type RpcServer } from "@rhea/common";
 import { StaleDiskCheck, type ListedStore, type WaitingGroup } from "../stale-disk/stale-disk-check.js";
 import { Handshaker } from "../transport/handshake.js";
 import type { DiskSpace, GroupOptions, HostLimits, HostStats, RaftHost, RaftHostOptions, RaftNode } from "./api.js";
@@ -29,7 +29,6 @@ import { StoreLoads } from "./messages/store-loads.js";
 import { Quiescer } from "./quiesce/quiescer.js";
 import { ReadyCycle } from "./ready-cycle.js";
 import { describeHost } from "./reports/host-report.js";
-import { SaveSemaphore } from "./saved-snapshots/save-semaphore.js";
 import { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
 import { SnapshotStaging } from "./snapshots/snapshot-staging.js";
 import { StoreConditions } from "./store-conditions.js";
@@ -44,7 +43,7 @@ class Host implements RaftHost, GroupHost<Group> {
   readonly limits: HostLimits;
   readonly proposalBudget: ProposalBudget;
   readonly loads = new StoreLoads();
-  readonly saveSemaphore: SaveSemaphore;
+  readonly saveSemaphore: Semaphore;
   readonly snapshotSchedule: SnapshotSchedule;
   readonly conditions: StoreConditions;
   readonly registry: GroupRegistry;
@@ -70,7 +69,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#loop = this.#createLoop();
     const { maxPendingProposalsPerProcess, maxProposalBytesPerProcess } = this.limits;
     this.proposalBudget = new ProposalBudget(maxPendingProposalsPerProcess, maxProposalBytesPerProcess);
-    this.saveSemaphore = new SaveSemaphore(this.limits.maxSnapshotSaves);
+    this.saveSemaphore = new Semaphore(this.limits.maxSnapshotSaves);
     this.snapshotSchedule = new SnapshotSchedule({ clock, scheduler, rng });
     const logger = rateLimitedLogger(options.logger, clock); // for what other stores can cause
     const { address = "", staleDiskCheck = options.admission } = options;

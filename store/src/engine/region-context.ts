@@ -1,4 +1,5 @@
 /** Builds the `RegionContext`, the only way in which a region's state machine reaches the layers above it. */
+import { KeyedQueue } from "@rhea/common";
 import type { RaftHost } from "@rhea/raft";
 import { TrackingBudget } from "../key-tracking/tracking-budget.js";
 import type { ChangeLogs } from "../changelog/change-logs.js";
@@ -8,7 +9,6 @@ import { Procedures } from "../procedures/procedures.js";
 import type { HotRanges } from "../region/hot-ranges.js";
 import type { RegionContext } from "../region/region.js";
 import { LargeResults } from "../sessions/large-results.js";
-import { RangeDeletions } from "../region/range-deletions.js";
 import { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { BackgroundTasks } from "./background-tasks.js";
 import type { EngineParts } from "./engine-parts.js";
@@ -59,7 +59,7 @@ export function createRegionContext(
     merges: tasks.merges,
     keyspaces: engine.keyspaces,
     largeResults: new LargeResults(options.env.clock),
-    rangeDeletions: new RangeDeletions(),
+    rangeDeletions: new KeyedQueue(),
     procedures: new Procedures(options),
     rewrites: new RewriteBudget(options.env.clock),
     get host() {

@@ -38,7 +38,7 @@ export async function deleteRange(
   const userKeys = { start: toLatin1(key), end: toLatin1(endKey) };
   const range = namespaceRange(DATA, userKeys.start, userKeys.end);
   const scan = <T>(work: () => Promise<T>): Promise<T> =>
-    rangeDeletions.enqueue(user, async () => {
+    rangeDeletions.run(user, async () => {
       const startMs = env.clock.monotonicMs();
       const result = await work();
       const tookMs = env.clock.monotonicMs() - startMs;

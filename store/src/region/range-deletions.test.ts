@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
+import { KeyedQueue } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
 import { bytes, open, put, settled } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
-import { RangeDeletions } from "./range-deletions.js";
 
 const CHILD = 20;
 
@@ -64,10 +64,10 @@ describe("range deletions", () => {
   });
 
   it("wait for no other user's, and go on after one that failed", async () => {
-    const deletions = new RangeDeletions();
-    void deletions.enqueue(1, () => new Promise(() => undefined));
-    const failed = deletions.enqueue(2, () => Promise.reject(new Error("disk")));
-    const next = deletions.enqueue(2, () => Promise.resolve());
+    const deletions = new KeyedQueue<number>();
+    void deletions.run(1, () => new Promise(() => undefined));
+    const failed = deletions.run(2, () => Promise.reject(new Error("disk")));
+    const next = deletions.run(2, () => Promise.resolve());
     await assert.rejects(failed, /disk/);
     await next;
   });

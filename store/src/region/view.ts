@@ -2,7 +2,7 @@
  * The interfaces through which the request path (proposals and reads) sees a region and its store. `Region` implements
  * `RegionView`.
  */
-import type { RheaError, KeyRange } from "@rhea/common";
+import type { RheaError, KeyRange, KeyedQueue } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
 import type { RegionFence } from "../format/region-record.js";
 import type { RegionChanges } from "./watch/region-changes.js";
@@ -15,7 +15,6 @@ import type { KeySample } from "../overlay/key-sample.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { Procedures } from "../procedures/procedures.js";
 import type { LargeResults } from "../sessions/large-results.js";
-import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
 import type { ExpiryHint } from "./expiry/expiry-hint.js";
@@ -42,7 +41,11 @@ export interface StoreView {
   readonly readBatcher: Batcher;
   readonly largeResults: LargeResults;
   readonly rewrites: RewriteBudget;
-  readonly rangeDeletions: RangeDeletions;
+  /**
+   * The engine scans of range deletions, by user. Even an empty range can occupy an engine thread for long, because
+   * LevelDB skips over tombstones, so one user must not get more than one thread.
+   */
+  readonly rangeDeletions: KeyedQueue<number>;
   readonly procedures: Procedures;
   readonly hotRanges: HotRanges;
   readonly pins: { add(region: RegionView, range: KeyRange, user: number): number };

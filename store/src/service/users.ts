@@ -1,7 +1,6 @@
 /** The limits that all streams of one native user share, so that more connections get no more of the store. */
-import { crc32 } from "@rhea/common";
+import { crc32, Semaphore } from "@rhea/common";
 import type { AdmissionController, MemoryBudget, Tenant } from "@rhea/common/admission";
-import { Semaphore } from "./semaphore.js";
 
 /** Bytes of large messages in progress. Other users' writes wait for the same fsync. */
 const LARGE_MESSAGES_BYTES = 1.5 * 2 ** 20;

@@ -3,7 +3,7 @@
  * them, selects one at startup, adopts those from the leader, and pins the newest while it is sent.
  * `snapshot-schedule.ts` decides when to save.
  */
-import { RheaError, writeError, type Disk, type Logger } from "@rhea/common";
+import { RheaError, writeError, type Disk, type Logger, type Semaphore } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { SnapshotFiles, SnapshotPosition, SnapshotStorage, StoredSnapshot } from "../../snapshot/api.js";
@@ -12,7 +12,6 @@ import { snapshotFiles, snapshotWriter } from "../../snapshot/snapshot-files.js"
 import type { NodeMetrics, StateMachine } from "../api.js";
 import type { InstalledSnapshot, ApplyBarrier } from "../apply.js";
 import { closing } from "../node-errors.js";
-import type { SaveSemaphore } from "./save-semaphore.js";
 import type { ScheduledGroup, SnapshotPolicy } from "./snapshot-schedule.js";
 
 /** What saving needs of its group. */
@@ -24,7 +23,7 @@ export interface NodeSnapshotsOptions {
   readonly keep: number;
   readonly policy: SnapshotPolicy;
   readonly stateMachine: StateMachine;
-  readonly slots: SaveSemaphore;
+  readonly slots: Semaphore;
   readonly logger: Logger;
   readonly nowMs: () => number;
   /** How far the state machine is. */
@@ -270,7 +269,7 @@ export class NodeSnapshots implements ScheduledGroup {
       const begin = (position: SnapshotPosition): void => {
         const isNew = position.index > this.newestIndex;
         // Take the slot last, so that a stuck state machine cannot keep it from other groups.
-        const release = isNew ? slots.take(retry, isRetry) : undefined;
+        const release = isNew ? slots.acquireOrRetry(retry, isRetry) : undefined;
         if (isNew && release === undefined) return;
         if (this.#current !== undefined) this.#current.isCaptured = true;
         if (isNew) {

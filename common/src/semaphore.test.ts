@@ -1,27 +1,27 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { SaveSemaphore } from "./save-semaphore.js";
+import { Semaphore } from "./semaphore.js";
 
-describe("SaveSemaphore", () => {
+describe("Semaphore", () => {
   it("passes a free slot on when its turn meets somebody busy, who does not lose its turn by that", () => {
-    const slots = new SaveSemaphore(1);
+    const slots = new Semaphore(1);
     const begun: string[] = [];
-    const first = slots.take(() => undefined);
+    const first = slots.acquireOrRetry(() => undefined);
     equal(
-      slots.take(() => begun.push("busy is called")),
+      slots.acquireOrRetry(() => begun.push("busy is called")),
       undefined,
     );
     let idle: (() => void) | undefined;
     const begin = (): void => {
-      idle = slots.take(begin);
+      idle = slots.acquireOrRetry(begin);
       if (idle !== undefined) begun.push("idle saves");
     };
     begin();
     first?.();
     deepEqual(begun, ["busy is called", "idle saves"]);
-    const late = slots.take(() => undefined, true);
+    const late = slots.acquireOrRetry(() => undefined, true);
     ok(late, "whoever was called saves beside the others");
     equal(
-      slots.take(() => undefined, true),
+      slots.acquireOrRetry(() => undefined, true),
       undefined,
       "twice the limit is the end",
     );

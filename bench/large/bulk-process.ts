@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createValues, generateLoad, type Load } from "@rhea/cli/load";
 import { connect } from "@rhea/client/env-node";
-import { RheaError } from "@rhea/common";
+import { RheaError, retry } from "@rhea/common";
 import { BULK_RANGE, bulkKey, bulkRows, type DataSet } from "./rows.js";
 
 /** `verify` needs ascending keys. `put` and `get` choose among `keys` indexes that are `stride` apart. */
@@ -39,18 +39,15 @@ function countFailure(error: unknown): void {
   if (counts.failures++ < PRINTED_FAILURES) process.stdout.write(`    bulk client: ${String(error)}\n`);
 }
 
-async function retry(call: () => Promise<unknown>): Promise<void> {
+async function withRetries(call: () => Promise<unknown>): Promise<void> {
   const deadlineMs = performance.now() + RETRY_LIMIT_MS;
-  for (;;) {
-    try {
-      await call();
-      return;
-    } catch (error) {
-      if (!(error instanceof RheaError) || performance.now() > deadlineMs) throw error;
+  await retry(call, {
+    isRetryable: (_, thrown) => thrown instanceof RheaError && performance.now() <= deadlineMs,
+    beforeRetry(error) {
       countFailure(error);
-      await sleep(100);
-    }
-  }
+      return sleep(100);
+    },
+  });
 }
 
 /** Divides a range of indexes into batches of about `bytes`, which concurrent callers take in order. */
@@ -63,7 +60,7 @@ async function inBatches(
     while (next < to) {
       const [first, count] = [next, Math.min(Math.ceil(bytes / data.valueBytes), to - next)];
       next += count;
-      await retry(() => use(first, count));
+      await withRetries(() => use(first, count));
       counts.done += count;
     }
   };

@@ -1,5 +1,5 @@
 /** Assembles a client from its parts: the public calls, the sender that delivers them, the router and the PD client. */
-import { RheaError, sleep } from "@rhea/common";
+import { RheaError, sleep, retry } from "@rhea/common";
 import type { Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
@@ -97,24 +97,17 @@ async function waitReady(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const deadlineMs = env.clock.monotonicMs() + timeoutMs;
-  for (;;) {
-    try {
-      await router.lookup("");
-      return;
-    } catch (thrown) {
-      const error = RheaError.from(thrown);
-      if (signal?.aborted === true) throw new RheaError("CANCELLED", "cancelled by the caller", { cause: error });
-      if (!error.retryable && error.code !== "DEADLINE_EXCEEDED") throw error;
-      if (env.clock.monotonicMs() + READY_PAUSE_MS >= deadlineMs) {
-        throw new RheaError(
-          "DEADLINE_EXCEEDED",
-          `the cluster did not answer within ${timeoutMs} ms; last error: ${error.code}: ${error.message}`,
-          { cause: error },
-        );
-      }
-    }
-    await sleep(env.scheduler, READY_PAUSE_MS);
-  }
+  await retry(() => router.lookup(""), {
+    isRetryable(cause) {
+      if (signal?.aborted === true) throw new RheaError("CANCELLED", "cancelled by the caller", { cause });
+      return cause.retryable || cause.code === "DEADLINE_EXCEEDED";
+    },
+    beforeRetry(cause) {
+      if (env.clock.monotonicMs() + READY_PAUSE_MS < deadlineMs) return sleep(env.scheduler, READY_PAUSE_MS);
+      const message = `the cluster did not answer within ${timeoutMs} ms; last error: ${cause.code}: ${cause.message}`;
+      throw new RheaError("DEADLINE_EXCEEDED", message, { cause });
+    },
+  });
 }
 
 /** Makes a client. Nothing is connected before the first call. Throws INVALID_ARGUMENT for wrong options. */

@@ -1,4 +1,4 @@
-/** The client's injected dependencies, and the connect timeout and backoff that its connections share. */
+/** The client's injected dependencies, and the connect timeout that its connections share. */
 import type { Clock, Net, RheaError, Rng, Scheduler } from "@rhea/common";
 
 export interface ClientEnvironment {
@@ -22,9 +22,3 @@ export interface StoreCache {
 
 /** Time allowed for a new connection's first response. The transport fails sooner if nothing listens. */
 export const OPENING_MS = 8_000;
-
-/** Exponential backoff from `firstMs` to `maxMs` after `before` earlier backoffs, reduced by up to half as jitter. */
-export function backoffMs(rng: Rng, before: number, firstMs: number, maxMs: number): number {
-  const fullMs = Math.min(firstMs * 2 ** before, maxMs);
-  return fullMs / 2 + rng.int(Math.ceil(fullMs / 2) + 1);
-}

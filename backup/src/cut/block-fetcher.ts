@@ -1,5 +1,5 @@
 /** Reads row blocks from the stores, and detects a store that dies during a read. */
-import { RheaError, sleep, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, retry, type Scheduler } from "@rhea/common";
 import { BackupMethods, type ReadCutRequestInit, type ReadCutResponse } from "@rhea/proto";
 import type { StoreConnection } from "./store-connections.js";
 
@@ -52,15 +52,11 @@ export function blockFetcher(scheduler: Scheduler): FetchBlock {
     connection: StoreConnection,
     request: ReadCutRequestInit,
   ): Promise<ReadCutResponse | RheaError> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return unreachable.get(connection) ?? (await readWhileReachable(connection, request));
-      } catch (cause) {
-        const error = unreachable.get(connection) ?? RheaError.from(cause);
-        if (error.code !== "SERVER_BUSY" || attempt === BUSY.attempts) return error;
-      }
-      await sleep(scheduler, BUSY.pauseMs);
-    }
+    return retry(async () => unreachable.get(connection) ?? readWhileReachable(connection, request), {
+      attempts: BUSY.attempts,
+      isRetryable: (error) => (unreachable.get(connection) ?? error).code === "SERVER_BUSY",
+      beforeRetry: () => sleep(scheduler, BUSY.pauseMs),
+    }).catch((cause: unknown) => unreachable.get(connection) ?? RheaError.from(cause));
   }
 
   return fetchBlock;

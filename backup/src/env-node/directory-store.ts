@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { lstat, mkdir, readFile, readdir, rename, rm, rmdir, stat, unlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { RheaError, type ErrorCode } from "@rhea/common";
+import { RheaError, retry, type ErrorCode } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { checkObjectName, compareObjectNames } from "../objects/object-name.js";
 import type { ObjectInfo, ObjectStore } from "../objects/object-store.js";
@@ -57,17 +57,13 @@ async function removeAbandoned(directory: string): Promise<void> {
 }
 
 async function moveIntoPlace(partial: string, path: string): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      await makeDirectory(dirname(path));
-      await rename(partial, path);
-      await nodeDisk.syncDir(dirname(path));
-      return;
-    } catch (error) {
-      // A concurrent delete may have removed the directory while it was empty.
-      if (systemErrorCode(error) !== "ENOENT" || attempt === RENAME_ATTEMPTS) throw error;
-    }
-  }
+  const move = async (): Promise<void> => {
+    await makeDirectory(dirname(path));
+    await rename(partial, path);
+    await nodeDisk.syncDir(dirname(path));
+  };
+  // A concurrent delete may have removed the directory while it was empty.
+  await retry(move, { attempts: RENAME_ATTEMPTS, isRetryable: (_, thrown) => systemErrorCode(thrown) === "ENOENT" });
 }
 
 async function removeEmptyParents(root: string, name: string): Promise<void> {

@@ -2,16 +2,15 @@
  * Calls PD: finds its leader, follows leader hints, and retries within a deadline. Used by the admin API, the router
  * and timestamps.
  */
-import { isWrongEndpoint, RheaError, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
+import { isWrongEndpoint, RheaError, sleep, backoffMs, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
-import { OPENING_MS, backoffMs, type ClientEnvironment } from "../environment.js";
+import { OPENING_MS, type ClientEnvironment } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { CallOptions } from "../options.js";
 
 /** Timeout of one attempt, after which the next member is tried. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
-const MIN_BACKOFF_MS = 20;
-const MAX_BACKOFF_MS = 300;
+const BACKOFF = { firstMs: 20, maxMs: 300 };
 
 /** Fills in a call's default timeout. */
 export type WithTimeout = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
@@ -97,8 +96,7 @@ export class PdClient {
         const isHint = this.#follow(error, address);
         const leftMs = deadlineMs - clock.monotonicMs();
         // Only the first hints are followed at once, because members may point at each other during an election.
-        const pauseMs =
-          isHint && attempt < 4 ? 0 : backoffMs(this.#env.rng, attempt - 1, MIN_BACKOFF_MS, MAX_BACKOFF_MS);
+        const pauseMs = isHint && attempt < 4 ? 0 : backoffMs(BACKOFF, attempt - 1, this.#env.rng);
         if (leftMs <= pauseMs) throw this.#timeoutError(path, options.timeoutMs, attempt, last);
         if (pauseMs > 0) await sleep(this.#env.scheduler, pauseMs);
       }

@@ -3,7 +3,7 @@
  * is missed or applied twice. Each batch of changes is applied synchronously, so readers always see one instant. If the
  * watch cannot continue, the keys are listed again, and the old contents are served until the new ones replace them.
  */
-import { RheaError, fromLatin1, isInRange, sleep, toLatin1, type ErrorCode } from "@rhea/common";
+import { RheaError, fromLatin1, isInRange, sleep, toLatin1, retry, type ErrorCode } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { CACHE_RANGE } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
@@ -75,17 +75,17 @@ class RunningCache implements Cache {
 
   static async start(ctx: CallContext, retries: Retries, options: CacheOptions): Promise<Cache> {
     const cache = new RunningCache(ctx, retries, options);
-    for (let attempt = 1; ; attempt++) {
-      try {
-        cache.#install(await cache.#list());
-        void cache.#follow();
-        return cache;
-      } catch (error) {
-        if (RheaError.from(error).code === "SNAPSHOT_EXPIRED" && attempt < FIRST_LIST_ATTEMPTS) continue;
-        cache.close();
-        throw error;
-      }
+    try {
+      await retry(async () => cache.#install(await cache.#list()), {
+        attempts: FIRST_LIST_ATTEMPTS,
+        isRetryable: ({ code }) => code === "SNAPSHOT_EXPIRED",
+      });
+    } catch (error) {
+      cache.close();
+      throw error;
     }
+    void cache.#follow();
+    return cache;
   }
 
   get(key: Key): Buffer | undefined {

@@ -7,7 +7,7 @@
  * 3. Reset the chosen replicas, discard the others, and raise the counters above what lost writes may have used.
  * 4. Leave recovery mode. No region may serve earlier, or it could issue a revision or sequence number twice.
  */
-import { RheaError, sleep } from "@rhea/common";
+import { RheaError, sleep, retry } from "@rhea/common";
 import { PdMethods, RAISE_LEVEL, RecoveryMethods, type RepairReplicasRequestInit, type Store } from "@rhea/proto";
 import type { RecoveryAdmin, RecoveryOptions, RecoveryPlan } from "./api.js";
 import { nextResets, votersOf, type Replica } from "./plan.js";
@@ -187,17 +187,16 @@ class Recovery {
 
   async #retry<T>(step: () => Promise<T>): Promise<T> {
     const { clock, scheduler } = this.#dependencies;
-    for (const untilMs = clock.monotonicMs() + STEP_MS; ;) {
-      try {
-        return await step();
-      } catch (thrown) {
-        if (!isTransient(RheaError.from(thrown)) || clock.monotonicMs() > untilMs) throw thrown;
-      }
-      await sleep(scheduler, POLL_MS);
-      const { stores, connected } = await locate(this.#dependencies);
-      const running = stores.filter(({ storeId }) => connected.includes(storeId));
-      this.#survivors = this.#survivors.map((old) => running.find(({ storeId }) => storeId === old.storeId) ?? old);
-    }
+    const untilMs = clock.monotonicMs() + STEP_MS;
+    return retry(step, {
+      isRetryable: (error) => isTransient(error) && clock.monotonicMs() <= untilMs,
+      beforeRetry: async () => {
+        await sleep(scheduler, POLL_MS);
+        const { stores, connected } = await locate(this.#dependencies);
+        const running = stores.filter(({ storeId }) => connected.includes(storeId));
+        this.#survivors = this.#survivors.map((old) => running.find(({ storeId }) => storeId === old.storeId) ?? old);
+      },
+    });
   }
 }
 

@@ -3,8 +3,8 @@
  * The calls in `calls/` submit operations. `ResponseHandler` interprets each attempt's outcome, and `FailureDetector`
  * handles attempts that get none. An operation's state never changes from within a stream's `send`.
  */
-import { RheaError, TransientMap, type TimerHandle } from "@rhea/common";
-import { backoffMs, type ClientEnvironment } from "../environment.js";
+import { RheaError, TransientMap, backoffMs, type TimerHandle } from "@rhea/common";
+import type { ClientEnvironment } from "../environment.js";
 import type { ClientOptions } from "../options.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Router } from "../routing/router.js";
@@ -373,7 +373,7 @@ export class Sender {
   }
 
   #backOff(operation: Operation, maxMs: number, minMs: number): void {
-    const pauseMs = backoffMs(this.#env.rng, operation.backoffs++, MIN_BACKOFF_MS, maxMs);
+    const pauseMs = backoffMs({ firstMs: MIN_BACKOFF_MS, maxMs }, operation.backoffs++, this.#env.rng);
     operation.immediateRetries = 0;
     operation.tried = undefined;
     operation.state = "waiting";

@@ -11,6 +11,7 @@ import {
   isUnknownCall,
   errorFromWire,
   TransientMap,
+  backoffMs,
   type Environment,
   type RpcChannel,
   type RpcStream,
@@ -33,8 +34,7 @@ import type { BatchedConnection, SendBatcher } from "./send-batcher.js";
 /** The protocol that this client supports on the stream. */
 const PROTOCOL_VERSION = 1;
 /** Reconnect backoff, doubling up to the maximum: a dial costs as much as many operations. */
-const MIN_PAUSE_MS = 25;
-const MAX_PAUSE_MS = 200;
+const BACKOFF = { firstMs: 25, maxMs: 200 };
 /** How long an unresponsive store is avoided: longer than the election that replaces it as leader. */
 const UNRESPONSIVE_PAUSE_MS = 2_000;
 
@@ -142,7 +142,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   #nextId = 1;
   /** The stream has signalled backpressure. No operations are sent until it drains. */
   #isFull = false;
-  #pauseMs = MIN_PAUSE_MS;
+  #reconnects = 0;
   #isClosed = false;
 
   constructor(options: ConnectionOptions) {
@@ -260,8 +260,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   }
 
   #suspect(): void {
-    this.suspectUntilMs = this.reconnectAtMs = this.#options.clock.monotonicMs() + this.#pauseMs;
-    this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS);
+    this.suspectUntilMs = this.reconnectAtMs =
+      this.#options.clock.monotonicMs() + backoffMs(BACKOFF, this.#reconnects++);
   }
 
   /** Drops stream and channel; whatever is on them is lost with `error`. The next operation connects again. */
@@ -438,7 +438,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
       return false;
     }
     this.roundTrip.end(this.lastReceivedMs);
-    this.#pauseMs = MIN_PAUSE_MS;
+    this.#reconnects = 0;
     this.suspectUntilMs = 0;
     this.unresponsiveUntilMs = 0;
     return true;

@@ -5,7 +5,7 @@
  * An attempt stamps all regions, and only then validates that none has changed. If one has, a store briefly locks the
  * regions against writes and stamps them again. With `pin`, stores also hold an engine snapshot of each stamped state.
  */
-import { EMPTY_BYTES, fromLatin1, intersection } from "@rhea/common";
+import { EMPTY_BYTES, fromLatin1, intersection, backoffMs } from "@rhea/common";
 import { LIMITS, ReadCut, ReadKind, SnapshotStep, toBytes, type ReadCutPartInit, type ReadInit } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import { scanInParallel } from "../calls/parallel-scan.js";
@@ -19,7 +19,7 @@ import { ReadCall } from "./read-call.js";
 
 /** Stamps read no rows, and the sooner all are taken, the more often they validate. */
 const PARALLEL_STAMPS = 256;
-const BACKOFF_MS = { first: 2, max: 100 } as const;
+const BACKOFF = { firstMs: 2, maxMs: 100 };
 
 /** Returns the parts of a range in key order. With `pin`, the caller must release them. */
 export async function takeCut(call: ReadCall, range: Range, pin: boolean): Promise<readonly Part[]> {
@@ -46,7 +46,7 @@ async function attemptCut(call: ReadCall, range: Range, pin: boolean, isRetry: b
 export function backOff(call: ReadCall, attempt: number): Promise<void> {
   const why =
     "its regions could not be read at one instant: leaders changed or were too slow, or too many snapshots are open";
-  return call.pause(Math.min(BACKOFF_MS.first * 2 ** attempt, BACKOFF_MS.max), why);
+  return call.pause(backoffMs(BACKOFF, attempt), why);
 }
 
 /** Where a watch of the range would stand after all changes up to one instant during this call. */

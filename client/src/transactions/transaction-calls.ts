@@ -4,9 +4,8 @@
  * because a failed commit may have been applied. Before a retry, the transaction queues for the contended keys
  * (reservations), so that a slow callback does not always lose to a fast one.
  */
-import { fromLatin1, type Rng } from "@rhea/common";
+import { fromLatin1, backoffMs, type Rng } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";
-import { backoffMs } from "../environment.js";
 import { quoteKey } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { CallbackRun, type TransactionCallback } from "./callback-run.js";
@@ -16,7 +15,7 @@ import { Reservations } from "./reservations.js";
 
 /** Further conflicts come from writers that do not queue. The transaction then backs off, and lets younger ones run. */
 const RETRIES_WITHOUT_BACKOFF = 4;
-const BACKOFF_MS = { first: 2, max: 200 } as const;
+const BACKOFF = { firstMs: 2, maxMs: 200 };
 
 /** The client's call for interactive transactions. */
 export interface TransactionCalls {
@@ -68,7 +67,7 @@ async function runUntilCommitted<T>(
     const keys = [conflict, ...reservations.keys.filter((key) => seen.includes(key)), ...seen.filter(isWritten)];
     if (retries > RETRIES_WITHOUT_BACKOFF) {
       await reservations.release();
-      await deadline.sleep(backoffMs(rng, retries - RETRIES_WITHOUT_BACKOFF - 1, BACKOFF_MS.first, BACKOFF_MS.max));
+      await deadline.sleep(backoffMs(BACKOFF, retries - RETRIES_WITHOUT_BACKOFF - 1, rng));
     }
     await reservations.acquire(keys, isWritten, runMs, deadline);
     reads = reads.next("refetch");

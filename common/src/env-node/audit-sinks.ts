@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { RheaError } from "../errors.js";
+import { backoffMs, retry } from "../retry.js";
 
 export interface AuditSink {
   /** The most bytes for one `append`. */
@@ -20,7 +21,7 @@ export interface DataReserve {
 }
 
 const BATCH_BYTES = 4 << 20;
-const MAX_RETRY_MS = 100;
+const BACKOFF = { firstMs: 1, maxMs: 100 };
 const NEWLINE = 10;
 
 /** Bypasses `process.stdout.write`, which can be synchronous, and whose errors end the process. */
@@ -28,14 +29,10 @@ export function stdoutSink(): AuditSink {
   // Creating the stream also makes a pipe non-blocking. A thread that is blocked in write(2) would prevent the exit.
   const { fd } = process.stdout;
   const writeSome = async (bytes: Buffer): Promise<number> => {
-    for (let retryMs = 1; ; retryMs = Math.min(2 * retryMs, MAX_RETRY_MS)) {
-      try {
-        return (await promisify(write)(fd, bytes)).bytesWritten;
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
-        await sleep(retryMs, undefined, { ref: false });
-      }
-    }
+    return retry(async () => (await promisify(write)(fd, bytes)).bytesWritten, {
+      isRetryable: (_, thrown) => (thrown as NodeJS.ErrnoException).code === "EAGAIN",
+      beforeRetry: (_, retries) => sleep(backoffMs(BACKOFF, retries), undefined, { ref: false }),
+    });
   };
   let isInLine = false;
   const append = async (lines: Buffer): Promise<void> => {

@@ -1,4 +1,4 @@
-import { deferred, MessageAssembler, sleep, type Environment } from "@rhea/common";
+import { deferred, MessageAssembler, sleep, retry, type Environment } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import * as pb from "@rhea/proto/etcd";
 import { UNTRUSTED_CA, WATCH_PATH, type Call, type Session } from "../call.js";
@@ -61,15 +61,14 @@ export class KeyspaceClient {
 
   /** Repeats an idempotent operation while the keyspace is unavailable or overloaded. */
   async retry<T>(operation: () => Promise<T>, maxAttempts = Infinity): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await operation();
-      } catch (error) {
+    return retry(operation, {
+      attempts: maxAttempts,
+      isRetryable: (_, thrown) => {
         this.#signal?.throwIfAborted();
-        if (attempt >= maxAttempts || !this.#isTransient(error)) throw error;
-      }
-      await this.#backOff();
-    }
+        return this.#isTransient(thrown);
+      },
+      beforeRetry: () => this.#backOff(),
+    });
   }
 
   #isTransient(error: unknown): boolean {

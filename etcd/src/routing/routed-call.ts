@@ -3,6 +3,7 @@
  * that is not idempotent is retried only if it is known not to have been applied, and no call is retried once its
  * response has started.
  */
+import { backoffMs } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
 import { UNTRUSTED_CA, KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
@@ -286,7 +287,10 @@ export class RoutedCall implements CallListener {
     const maxMs = this.origin.tenant === undefined ? maxWithoutTenant : this.#isWatch ? maxForWatch : max;
     if (this.ageMs(nowMs) >= REQUEST_TIMEOUT_MS) this.end(this.#withoutLeader());
     else
-      this.#routing.host.scheduler.setTimer(Math.min(maxMs, BACKOFF_MS.first * 2 ** (this.#attempts - 1)), this.#try);
+      this.#routing.host.scheduler.setTimer(
+        backoffMs({ firstMs: BACKOFF_MS.first, maxMs }, this.#attempts - 1),
+        this.#try,
+      );
   }
 
   /**

@@ -3,7 +3,7 @@
  * does not retry.
  */
 import type { IncomingMessage } from "node:http";
-import { RheaError, type Environment } from "@rhea/common";
+import { RheaError, backoffMs, type Environment } from "@rhea/common";
 import type { KubeEndpoint } from "./endpoint.js";
 import {
   delay,
@@ -64,8 +64,7 @@ export interface CallContext extends KubeClientOptions {
   readonly maxResponseBytes: number;
 }
 
-const FIRST_BACKOFF_MS = 200;
-const MAX_BACKOFF_MS = 5_000;
+const BACKOFF = { firstMs: 200, maxMs: 5_000 };
 
 /** Returns the response body. index.ts lists the errors. */
 export async function callText(context: CallContext, call: Call): Promise<string> {
@@ -138,8 +137,7 @@ async function withAttempts<R>(
       continue;
     }
     if (!shouldRetry(call, error)) throw error;
-    const backoffMs = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** attempt);
-    const waitMs = error.details.retryAfterMs ?? backoffMs / 2 + context.rng.int(backoffMs / 2);
+    const waitMs = error.details.retryAfterMs ?? backoffMs(BACKOFF, attempt, context.rng);
     if (context.clock.monotonicMs() + waitMs >= deadlineMs) throw error;
     await delay(context.scheduler, waitMs, scope.signal);
   }

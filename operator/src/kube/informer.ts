@@ -3,7 +3,7 @@
  * 410, reconnects without backoff, and cannot be made to relist, which expectations need. This one also runs on the
  * simulator's clock.
  */
-import { RheaError, type Clock, type Logger, type Rng, type Scheduler } from "@rhea/common";
+import { RheaError, backoffMs, type Clock, type Logger, type Rng, type Scheduler } from "@rhea/common";
 import type { KubeClient, KubePage, Selection } from "./client.js";
 import { delay } from "./http.js";
 import { isGone } from "./kube-error.js";
@@ -11,8 +11,7 @@ import { objectKey, type KubeObject } from "./objects.js";
 import type { Resource } from "./resources.js";
 import type { WatchEvent } from "./watch-stream.js";
 
-const FIRST_BACKOFF_MS = 800;
-const MAX_BACKOFF_MS = 30_000;
+const BACKOFF = { firstMs: 800, maxMs: 30_000 };
 /**
  * A watch that ends sooner than this without an event counts as a failure: an API server or proxy that closes at once.
  */
@@ -233,7 +232,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
     }
     if (clock.monotonicMs() - startedAt >= SHORT_WATCH_MS) return;
     if (events === 0) throw new RheaError("KUBE_API", `watch of ${resource.plural}: closed at once, without an event`);
-    await this.#wait(FIRST_BACKOFF_MS);
+    await this.#wait(BACKOFF.firstMs);
   }
 
   async #listAndWatch(): Promise<void> {
@@ -267,8 +266,8 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   async #backOff(error: RheaError): Promise<void> {
     // An expired version is no sign of trouble the first time.
     if (isGone(error) && this.#consecutiveFailures === 1) return;
-    const ceiling = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** Math.min(this.#consecutiveFailures - 1, 10));
-    const waitMs = Math.max(error.details.retryAfterMs ?? 0, ceiling / 2 + this.#options.rng.int(ceiling / 2 + 1));
+    const delayMs = backoffMs(BACKOFF, this.#consecutiveFailures - 1, this.#options.rng);
+    const waitMs = Math.max(error.details.retryAfterMs ?? 0, delayMs);
     await this.#wait(waitMs);
   }
 

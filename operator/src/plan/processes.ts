@@ -1,4 +1,5 @@
 /** The part of the plan that starts, stops and restarts the processes of stores and PD members. */
+import { backoffMs } from "@rhea/common";
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context, ClassifiedStore } from "./store-health.js";
 import { isGone, type ClassifiedPd } from "./pd-health.js";
@@ -14,8 +15,7 @@ import { cannotReturn, isKeptOffNode, isOverdue, mustChangeNode, reportConflict 
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 
-const BACKOFF_FIRST_MS = 1_000;
-const BACKOFF_MAX_MS = 30_000;
+const BACKOFF = { firstMs: 1_000, maxMs: 30_000 };
 
 /** Keeps processes running. Starting one needs no view of PD, because it verifies the identity on its disk. */
 export function planProcesses(context: Context): PlanPart {
@@ -223,5 +223,5 @@ function restartUnresponsive(context: Context): PlanPart {
 /** Restart backoff: none after the first exit, then 1, 2, 4 ... 30 s. */
 function nextTryOf(process: ProcessState): number {
   if (process.kind !== "exited" || process.failures <= 1) return 0;
-  return process.atMs + Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(process.failures - 2, 10));
+  return process.atMs + backoffMs(BACKOFF, process.failures - 2);
 }

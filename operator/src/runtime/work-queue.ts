@@ -1,9 +1,8 @@
 /** A queue of keys to work on, with the rules of client-go's work queue. */
-import { InvariantError, type Clock, type Scheduler, type TimerHandle } from "@rhea/common";
+import { InvariantError, backoffMs, type Clock, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { QueueMetrics } from "./metrics.js";
 
-const BASE_DELAY_MS = 100;
-const MAX_DELAY_MS = 60_000;
+const BACKOFF = { firstMs: 100, maxMs: 60_000 };
 
 export interface WorkQueueOptions {
   readonly clock: Clock;
@@ -63,7 +62,7 @@ export class WorkQueue {
     const count = this.#failures.get(key) ?? 0;
     this.#failures.set(key, count + 1);
     this.#options.metrics?.retried();
-    this.addAfter(key, Math.min(MAX_DELAY_MS, BASE_DELAY_MS * 2 ** Math.min(count, 30)));
+    this.addAfter(key, backoffMs(BACKOFF, count));
   }
 
   /** Resets a key's backoff. */

@@ -5,7 +5,7 @@
  * A step is sent repeatedly until a region report shows that it is done, so stores must tolerate duplicates. Ending an
  * operation neither undoes its steps nor recalls one that was sent.
  */
-import { ERROR_CODES, isErrorCode, setBounded } from "@rhea/common";
+import { ERROR_CODES, isErrorCode, setBounded, backoffMs } from "@rhea/common";
 import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
 import { nextProgress, NO_PROGRESS, type CatchUpProgress } from "./catch-up-progress.js";
@@ -52,8 +52,7 @@ export type AddOutcome =
 const EXPIRE_MS = 30_000;
 const MAX_FINISHED = 1000;
 /** After a failure the same kind is not tried again on the region for this long, doubling up to the maximum, ms. */
-const RETRY_BASE_MS = 5000;
-const RETRY_MAX_MS = 300_000;
+const BACKOFF = { firstMs: 5000, maxMs: 300_000 };
 /** An operation fails if its new peer is unresponsive for this long although the store is up. */
 const UNRESPONSIVE_MS = 30_000;
 /** How long a failure to add a peer on a store is remembered. */
@@ -414,7 +413,7 @@ export class OperationTable {
     const hasFailed = state === "timed-out" || state === "expired" || state === "failed";
     if (!hasFailed || (origin !== "checker" && origin !== "scheduler")) return;
     const failures = (this.#retries.get(key)?.failures ?? 0) + 1;
-    const atMs = nowMs + Math.min(RETRY_BASE_MS * 2 ** (failures - 1), RETRY_MAX_MS);
+    const atMs = nowMs + backoffMs(BACKOFF, failures - 1);
     setBounded(this.#retries, key, { failures, atMs }, MAX_FAILURE_ENTRIES);
   }
 

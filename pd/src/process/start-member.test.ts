@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { RheaError, silentLogger, type RpcMethod } from "@rhea/common";
+import { RheaError, silentLogger, retry, type RpcMethod } from "@rhea/common";
 import { PdMethods, StoreState, type PdMember, type PdToStore, type StoreInit } from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
 import {
@@ -98,14 +98,8 @@ class Group {
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,
   ): Promise<Res> {
-    for (let attempt = 1; ; attempt++) {
-      const { leader } = await this.until("a leader", () => this.leading());
-      try {
-        return await this.ask(leader, method, request);
-      } catch (error) {
-        if (RheaError.from(error).code !== "PD_NOT_LEADER" || attempt === 20) throw error;
-      }
-    }
+    const ask = async () => this.ask((await this.until("a leader", () => this.leading())).leader, method, request);
+    return retry(ask, { attempts: 20, isRetryable: ({ code }) => code === "PD_NOT_LEADER" });
   }
 
   /** The members by their leader, once there are so many, all of them voters and well. */

@@ -6,7 +6,7 @@
  * writes before it loads, so the new coordinator sees all of them. An attempt whose handle is no longer `#metadata` has
  * been superseded, and its result or error is ignored.
  */
-import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, backoffMs, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { GuestMetadata, Records, type MetadataStore } from "../metadata/index.js";
 import type { CoordinatorOptions } from "./coordinator-options.js";
@@ -38,7 +38,7 @@ export class Guest {
   #metadata: GuestMetadata | undefined;
   #written: Promise<unknown> = Promise.resolve();
   #retry: TimerHandle | undefined;
-  #retryMs: number = RETRY.firstMs;
+  #retries = 0;
   #failedAtMs = -Infinity;
 
   constructor(clusterId: number, options: GuestOptions) {
@@ -103,13 +103,13 @@ export class Guest {
     const { clock, scheduler } = this.#options;
     const { code, message } = RheaError.from(thrown);
     const nowMs = clock.monotonicMs();
-    this.#retryMs =
-      nowMs - this.#failedAtMs > 2 * RETRY.maxMs ? RETRY.firstMs : Math.min(2 * this.#retryMs, RETRY.maxMs);
+    this.#retries = nowMs - this.#failedAtMs > 2 * RETRY.maxMs ? 0 : this.#retries + 1;
+    const inMs = backoffMs(RETRY, this.#retries);
     this.#failedAtMs = nowMs;
     this.problem = `${code}: ${message}`;
-    this.#logger.log("error", "serving a guest failed, retrying", { code, error: message, inMs: this.#retryMs });
+    this.#logger.log("error", "serving a guest failed, retrying", { code, error: message, inMs });
     void this.stop("PD failed to serve this cluster, and tries again");
-    this.#retry = scheduler.setTimer(this.#retryMs, () => void this.start());
+    this.#retry = scheduler.setTimer(inMs, () => void this.start());
   }
 
   /** A scheduler whose callbacks' exceptions fail only this guest. */

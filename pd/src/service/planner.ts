@@ -6,7 +6,7 @@
  * again if it is still needed, as does a scheduler's next run. Checkers run first, so a repair gets a region before
  * balancing does.
  */
-import type { Logger } from "@rhea/common";
+import { backoffMs, type Logger } from "@rhea/common";
 import type { HotRange } from "@rhea/proto";
 import { storeHealth, type Cluster, type RegionView } from "../cluster/index.js";
 import type { OperationTable, OperationView, Proposal } from "../operations/index.js";
@@ -32,8 +32,7 @@ const PATROL_BETWEEN = 64;
 const WARM_RATIO = 0.9;
 const WARM_AFTER_MS = 60_000;
 /** Exponential backoff for a balancing scheduler that proposed nothing, since a run may scan every region. */
-const BACKOFF_BASE_MS = 1000;
-const BACKOFF_MAX_MS = 10_000;
+const BACKOFF = { firstMs: 1000, maxMs: 10_000 };
 
 export interface PlannerOptions {
   readonly cluster: Cluster;
@@ -54,7 +53,7 @@ export class Planner {
   readonly #limiter = new OperationLimiter();
   readonly #cursors = new RegionCursors();
   /** Schedulers that found nothing to do, and when they are asked again. */
-  readonly #backoffs = new Map<ClusterScheduler, { readonly untilMs: number; readonly delayMs: number }>();
+  readonly #backoffs = new Map<ClusterScheduler, { readonly untilMs: number; readonly retries: number }>();
   /** The key at which the region patrol resumes. */
   #patrolKey = "";
   #context: ScheduleContext | undefined;
@@ -161,8 +160,8 @@ export class Planner {
       if (capacity <= 0 || (backoff !== undefined && nowMs < backoff.untilMs)) continue;
       const proposals = proposeBalance(scheduler, this.context(nowMs), capacity);
       if (proposals.length === 0 && scheduler.backsOffWhenIdle) {
-        const delayMs = backoff === undefined ? BACKOFF_BASE_MS : Math.min(backoff.delayMs * 2, BACKOFF_MAX_MS);
-        this.#backoffs.set(scheduler, { untilMs: nowMs + delayMs, delayMs });
+        const retries = backoff === undefined ? 0 : backoff.retries + 1;
+        this.#backoffs.set(scheduler, { untilMs: nowMs + backoffMs(BACKOFF, retries), retries });
       }
       for (const proposal of proposals) {
         const operation = this.#start(proposal, nowMs);

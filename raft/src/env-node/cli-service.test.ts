@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { silentLogger, sleep } from "@rhea/common";
+import { silentLogger, sleep, retry } from "@rhea/common";
 import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { folderPerTest, freePort } from "@rhea/testkit";
@@ -113,15 +113,7 @@ describe("CliService over gRPC", function () {
     await servers.get(e)?.close();
     servers.delete(e);
     // Until it has noticed that it has no quorum any more.
-    for (let i = 0; ; i++) {
-      try {
-        await cli.resetPeer(GROUP, at(d), d);
-        break;
-      } catch (error) {
-        if (i === 100) throw error;
-        await sleep(nodeScheduler, 50);
-      }
-    }
+    await retry(() => cli.resetPeer(GROUP, at(d), d), { attempts: 101, beforeRetry: () => sleep(nodeScheduler, 50) });
     equal((await cli.getLeader(GROUP, d)).address, d);
     deepEqual(addressesOf(await cli.getPeers(GROUP, d)), [d]);
   });

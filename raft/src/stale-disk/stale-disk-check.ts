@@ -14,7 +14,15 @@
  *    the write, so store 1 keeps waiting for store 2 or PD.
  * 5. Store 2 has seen 6 and rejects 5 with STALE_IDENTITY, so store 1 never votes.
  */
-import { RheaError, callOnce, type Caller, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
+import {
+  RheaError,
+  callOnce,
+  backoffMs,
+  type Caller,
+  type Environment,
+  type RpcServer,
+  type TimerHandle,
+} from "@rhea/common";
 import {
   RaftMethods,
   type AdmissionRequest,
@@ -35,8 +43,7 @@ import { isLater, decideStart, type Authority, type KnownMembers, type StoreResp
 import { VoteFloors, type LogEnd } from "./vote-floors.js";
 
 const CALL_MS = 2_000;
-const MIN_BACKOFF_MS = 100;
-const MAX_BACKOFF_MS = 1_000;
+const BACKOFF = { firstMs: 100, maxMs: 1_000 };
 /** Without a PD, a majority is enough after this time, so that one lost member cannot keep the others from starting. */
 const MAJORITY_AFTER_MS = 3_000;
 /** A warning is logged if groups still wait after this time. */
@@ -83,7 +90,7 @@ export interface ListedStore extends Life {
 
 interface Probe {
   isInFlight: boolean;
-  backoffMs: number;
+  retries: number;
   timer: TimerHandle | undefined;
 }
 
@@ -228,7 +235,7 @@ export class StaleDiskCheck {
     this.#responses.delete(storeId);
     probe.timer?.cancel();
     probe.timer = undefined;
-    probe.backoffMs = MIN_BACKOFF_MS;
+    probe.retries = 0;
     this.#evaluate();
   }
 
@@ -314,8 +321,7 @@ export class StaleDiskCheck {
     if (this.#isRecorded && this.#isProvisional && this.#isFullyConfirmed()) this.#record(false);
     for (const [storeId, groupIds] of groupsByStore) {
       let probe = this.#probes.get(storeId);
-      if (probe === undefined)
-        this.#probes.set(storeId, (probe = { isInFlight: false, backoffMs: MIN_BACKOFF_MS, timer: undefined }));
+      if (probe === undefined) this.#probes.set(storeId, (probe = { isInFlight: false, retries: 0, timer: undefined }));
       const isSkipped = probe.isInFlight || probe.timer !== undefined || this.#responses.has(storeId);
       if (!isSkipped && storeId !== 0) void this.#runProbe(storeId, groupIds, probe);
     }
@@ -365,9 +371,7 @@ export class StaleDiskCheck {
         return;
       }
       if (outcome.code !== "VERSION_UNSUPPORTED") {
-        const { backoffMs } = probe;
-        probe.backoffMs = Math.min(MAX_BACKOFF_MS, 2 * backoffMs);
-        probe.timer = this.#options.scheduler.setTimer(backoffMs, () => {
+        probe.timer = this.#options.scheduler.setTimer(backoffMs(BACKOFF, probe.retries++), () => {
           probe.timer = undefined;
           this.#evaluate();
         });

@@ -6,18 +6,18 @@ import {
   LONG_STEP_BYTES,
   RheaError,
   scheduleLongStep,
+  errorFromWire,
+  backoffMs,
   type Environment,
   type RpcChannel,
   type RpcStream,
   type TimerHandle,
-  errorFromWire,
 } from "@rhea/common";
 import { RaftMethods, type RaftBatchInit, type RaftBatchReply, type RaftMessageInit } from "@rhea/proto";
 import { Outbox } from "./outbox.js";
 import type { Handshaker } from "./handshake.js";
 
-const MIN_BACKOFF_MS = 100;
-const MAX_BACKOFF_MS = 2_000;
+const BACKOFF = { firstMs: 100, maxMs: 2_000 };
 /** An attempt that has not been answered by then has failed. */
 const CONNECT_TIMEOUT_MS = 5_000;
 /** Bytes given to a stream and not yet sent, above which heartbeats are dropped. */
@@ -285,8 +285,7 @@ export class PeerLink {
 
   #backOff(error: Error): void {
     const { scheduler, rng } = this.#options;
-    const base = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
-    const delayMs = base / 2 + rng.int(Math.ceil(base / 2) + 1);
+    const delayMs = backoffMs(BACKOFF, this.#failures, rng);
     this.#logWarning(error);
     this.#failures++;
     this.#state = {

@@ -1,5 +1,5 @@
 /** A keyspace as the store of RheaData objects. Each read and each commit is one etcd Txn. */
-import { RheaError, asBuffer } from "@rhea/common";
+import { RheaError, asBuffer, retry } from "@rhea/common";
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -74,16 +74,11 @@ async function unary(channel: EtcdChannel, method: string, request: Uint8Array):
  * inventory.
  */
 async function withRetries<T>(channel: EtcdChannel, target: KeyspaceTarget, call: () => Promise<T>): Promise<T> {
-  for (let attempt = 0; ; attempt++) {
-    try {
-      return await call();
-    } catch (error) {
-      const { code, message } = RheaError.from(error);
-      if (attempt >= target.addresses.length) throw error;
-      if (NEEDS_LOGIN.test(message)) await logIn(channel, target);
-      else if (code !== "UNAVAILABLE") throw error;
-    }
-  }
+  return retry(call, {
+    attempts: target.addresses.length + 1,
+    isRetryable: ({ code, message }) => code === "UNAVAILABLE" || NEEDS_LOGIN.test(message),
+    beforeRetry: ({ message }) => (NEEDS_LOGIN.test(message) ? logIn(channel, target) : undefined),
+  });
 }
 
 async function logIn(channel: EtcdChannel, target: KeyspaceTarget): Promise<void> {

@@ -2,7 +2,7 @@
  * A keyspace is deleted and created again while one of its replicas is unaware of it. Its region may be merged away in
  * between.
  */
-import { RheaError, sleep } from "@rhea/common";
+import { sleep, retry } from "@rhea/common";
 import { randomFollower, isolate, mergeWithNeighbour } from "./faults.js";
 import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
 import type { KeyspaceHistory } from "./history.js";
@@ -11,16 +11,11 @@ import type { KeyspaceHistory } from "./history.js";
 const OWNER = "the second";
 
 /** Repeats a call until it has succeeded. */
-async function retry<T>({ scheduler }: KeyspaceCluster, call: () => Promise<T>): Promise<T> {
-  for (;;) {
-    try {
-      return await call();
-    } catch (error) {
-      const { code, retryable } = RheaError.from(error);
-      if (!retryable && code !== "DEADLINE_EXCEEDED" && code !== "ALREADY_EXISTS") throw error;
-    }
-    await sleep(scheduler, 100);
-  }
+async function withRetries<T>({ scheduler }: KeyspaceCluster, call: () => Promise<T>): Promise<T> {
+  return retry(call, {
+    isRetryable: ({ code, retryable }) => retryable || code === "DEADLINE_EXCEEDED" || code === "ALREADY_EXISTS",
+    beforeRetry: () => sleep(scheduler, 100),
+  });
 }
 
 /**
@@ -31,7 +26,7 @@ export async function deleteKeyspace(cluster: KeyspaceCluster, history: Keyspace
   const { name, latest, absence, incarnations } = history;
   const id = [...incarnations.keys()].at(-1) ?? 0;
   Object.assign(absence, { fromMs: cluster.queue.nowMs, toMs: Infinity });
-  await retry(cluster, () => cluster.admin.keyspaces.delete({ name, id }));
+  await withRetries(cluster, () => cluster.admin.keyspaces.delete({ name, id }));
   latest.isDeleted = true;
 }
 
@@ -50,7 +45,7 @@ export async function runRecreation(cluster: KeyspaceCluster, history: KeyspaceH
     await sleep(scheduler, random.between(20, 150));
   }
   heal ??= partition();
-  const { id, revision } = await retry(cluster, async () => {
+  const { id, revision } = await withRetries(cluster, async () => {
     // An earlier attempt may have succeeded silently.
     const found = await admin.keyspaces.describe(name);
     return found?.owner === OWNER ? found : admin.keyspaces.create(name, { owner: OWNER });

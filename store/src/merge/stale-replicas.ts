@@ -4,7 +4,7 @@
  * it, and it blocks its range. Only another store's merge tombstone counts as proof, so a rolled-back source is never
  * collected.
  */
-import { overlaps } from "@rhea/common";
+import { overlaps, backoffMs } from "@rhea/common";
 import { MERGE_LEVEL, MergeMethods, type RegionFatesResponse } from "@rhea/proto";
 import { descriptorFromProto, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeTombstone } from "../format/merge-record.js";
@@ -22,7 +22,7 @@ const CHECKS_PER_TICK = 200;
 
 interface Suspect {
   readonly timeoutMs: number;
-  pauseMs: number;
+  checks: number;
   dueMs: number;
 }
 
@@ -65,8 +65,7 @@ export class StaleReplicas {
     this.#overlapping.clear();
     for (const [regionId, suspect] of this.#suspects) {
       if (suspect.dueMs > nowMs || due.size >= MAX_STATUS_REGIONS || this.#check(regionId, nowMs) !== suspect) continue;
-      suspect.dueMs = nowMs + suspect.pauseMs;
-      suspect.pauseMs = Math.min(2 * suspect.pauseMs, MAX_BACKOFF_MS);
+      suspect.dueMs = nowMs + backoffMs({ firstMs: suspect.timeoutMs, maxMs: MAX_BACKOFF_MS }, suspect.checks++);
       due.add(regionId);
     }
     if (due.size === 0) return;
@@ -89,7 +88,7 @@ export class StaleReplicas {
     const timeoutMs = orphans.has(regionId) ? TIMEOUT_MS.leaderless : region && timeoutFor(region);
     if (timeoutMs === undefined) this.#suspects.delete(regionId);
     else if (this.#suspects.get(regionId)?.timeoutMs !== timeoutMs)
-      this.#suspects.set(regionId, { timeoutMs, pauseMs: timeoutMs, dueMs: nowMs + timeoutMs });
+      this.#suspects.set(regionId, { timeoutMs, checks: 0, dueMs: nowMs + timeoutMs });
     return this.#suspects.get(regionId);
   }
 

@@ -1,5 +1,5 @@
 /** Joins a store to its cluster: allocates its id, registers it with PD, and competes to bootstrap the first region. */
-import { RheaError, readWholeFile, replaceFile, type Disk, type Rng } from "@rhea/common";
+import { RheaError, readWholeFile, replaceFile, retry, type Disk, type Rng } from "@rhea/common";
 import { BASE_LEVEL, PdMethods, PeerRole, StoreState, type StoreInit } from "@rhea/proto";
 import { createIdentity, type IdentityDirectories } from "@rhea/raft";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -65,17 +65,13 @@ export async function whenPdHasRecords(
   attempt: () => Promise<void>,
   onWait: (why: string) => void,
 ): Promise<void> {
-  for (;;) {
-    try {
-      await attempt();
-      return;
-    } catch (thrown) {
-      const { code, message } = RheaError.from(thrown);
-      if (code !== "PD_RECORDS_LOST") throw thrown;
+  await retry(attempt, {
+    isRetryable: ({ code }) => code === "PD_RECORDS_LOST",
+    beforeRetry({ message }) {
       onWait(message);
-    }
-    await pd.pause(RECORDS_POLL_MS);
-  }
+      return pd.pause(RECORDS_POLL_MS);
+    },
+  });
 }
 
 /**

@@ -3,7 +3,7 @@
  * snapshot. Its vote may still be needed, so it waits for a quorum that no longer lists it. Only a removed peer may go
  * without one, after REMOVED_TIMEOUT_MS.
  */
-import { sleep, type Clock, type Scheduler } from "@rhea/common";
+import { sleep, backoffMs, type Clock, type Scheduler } from "@rhea/common";
 import type { Epoch } from "../format/descriptor.js";
 import type { Membership } from "./proof.js";
 import type { SuspectPeer } from "./removal-check.js";
@@ -39,12 +39,9 @@ export interface IdleWait {
  */
 export async function waitUntilDestroyable(peer: SuspectPeer, wait: IdleWait): Promise<Epoch | undefined> {
   let sinceMs = wait.clock.monotonicMs();
-  for (
-    let pauseMs = peer.hasLeft ? REMOVED_DELAY_MS : UNINITIALIZED_DELAY_MS;
-    ;
-    pauseMs = Math.min(2 * pauseMs, MAX_BACKOFF_MS)
-  ) {
-    await sleep(wait.scheduler, pauseMs);
+  const firstMs = peer.hasLeft ? REMOVED_DELAY_MS : UNINITIALIZED_DELAY_MS;
+  for (let checks = 0; ; checks++) {
+    await sleep(wait.scheduler, backoffMs({ firstMs, maxMs: MAX_BACKOFF_MS }, checks));
     if (!wait.isIdle()) return undefined;
     const { membership, isListed } = await wait.checkMembership();
     if (membership.kind === "removed") return membership.by.epoch;

@@ -2,14 +2,13 @@
  * Verifies a report that a local peer was removed, which comes from PD or from a message for a newer peer. One wrong or
  * forged report must not cost a replica, so a quorum of the region has to confirm it.
  */
-import { sleep, type Logger, type Scheduler } from "@rhea/common";
+import { sleep, backoffMs, type Logger, type Scheduler } from "@rhea/common";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { OtherStores } from "./other-stores.js";
 import { removalOf } from "./proof.js";
 
 /** Members apply the removal within a heartbeat of each other: the first requests come quickly. */
-const INITIAL_BACKOFF_MS = 50;
-const MAX_BACKOFF_MS = 30_000;
+const BACKOFF = { firstMs: 50, maxMs: 30_000 };
 /** The report is dismissed after a quorum contradicts it this many times in a row, which takes about half a minute. */
 const MAX_CONTRADICTIONS = 10;
 
@@ -66,7 +65,7 @@ export class RemovalChecks {
   async #queryStores(peer: SuspectPeer, storeIds: Set<number>): Promise<Epoch | undefined> {
     const { regionId, peerId } = peer;
     let contradictions = 0;
-    for (let pauseMs = INITIAL_BACKOFF_MS; ; pauseMs = Math.min(pauseMs * 2, MAX_BACKOFF_MS)) {
+    for (let retries = 0; ; retries++) {
       const { descriptor } = peer;
       const { confVer } = descriptor.epoch;
       const regionsByStore = await this.#stores.queryRegions(descriptor, [
@@ -85,6 +84,7 @@ export class RemovalChecks {
         });
         return undefined;
       }
+      const pauseMs = backoffMs(BACKOFF, retries);
       if (pauseMs >= 1_000 && pauseMs < 2_000) {
         this.#logger.log("info", "a peer was reported as removed; keeping it until a quorum of its region confirms", {
           regionId,

@@ -4,7 +4,7 @@
  * files. They can be exported, but are never served as a region. The CLI and logs call this "kept" data. See
  * docs/internals/data-safety.md.
  */
-import { RheaError, overlaps, type KeyRange } from "@rhea/common";
+import { RheaError, overlaps, backoffMs, type KeyRange } from "@rhea/common";
 import type { StoreEnvironment } from "../base/api.js";
 import type { DiskReservations } from "../base/disk-reservations.js";
 import type { PendingClears } from "./pending-clears.js";
@@ -21,8 +21,7 @@ import { RunningTime } from "./running-time.js";
 
 const SAVE_TIME_MS = 30_000;
 /** Backoff between failed checks that other stores hold the range. */
-const INITIAL_BACKOFF_MS = 10_000;
-const MAX_BACKOFF_MS = 300_000;
+const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
 
 export interface RetainedDataOptions {
   readonly env: StoreEnvironment;
@@ -59,7 +58,7 @@ interface Retained {
   isDeleting: boolean;
   /** The uptime of the next check, and the current backoff. */
   nextCheckMs: number;
-  pauseMs: number;
+  retries: number;
 }
 
 export class RetainedData {
@@ -203,7 +202,7 @@ export class RetainedData {
   }
 
   #add(id: number, record: RetainedRecord): Retained {
-    const retained = { id, record, moving: undefined, isDeleting: false, nextCheckMs: 0, pauseMs: INITIAL_BACKOFF_MS };
+    const retained = { id, record, moving: undefined, isDeleting: false, nextCheckMs: 0, retries: 0 };
     this.#retained.set(id, retained);
     this.#lastId = Math.max(this.#lastId, id);
     return retained;
@@ -264,8 +263,7 @@ export class RetainedData {
         },
       );
     }
-    retained.nextCheckMs = this.#time.now() + retained.pauseMs;
-    retained.pauseMs = Math.min(retained.pauseMs * 2, MAX_BACKOFF_MS);
+    retained.nextCheckMs = this.#time.now() + backoffMs(BACKOFF, retained.retries++);
   }
 
   /**

@@ -3,7 +3,7 @@
  * Tests only.
  */
 import assert from "node:assert/strict";
-import { RheaError, silentLogger, toLatin1, fromLatin1, type Net } from "@rhea/common";
+import { RheaError, silentLogger, toLatin1, fromLatin1, retry, type Net } from "@rhea/common";
 import { CommandKind, FEATURE_LEVEL, ReadKind, type CommandInit, type CommandResult, type ReadInit } from "@rhea/proto";
 import type { HostLimits } from "@rhea/raft";
 import { TestNet, VirtualTime, createProcessTime, createRandom, createSimDisk, type SimDisk } from "@rhea/testkit";
@@ -166,14 +166,11 @@ export class VirtualStores {
 
   /** Runs something at a region's leader, again for as long as that is worth it. */
   async at<T>(regionId: number, run: (leader: RegionHandle) => Promise<T>): Promise<T> {
-    for (let attempt = 0; ; attempt++) {
-      try {
-        return await this.time.finish(run(await this.leader(regionId)));
-      } catch (error) {
-        if (!RheaError.from(error).retryable || attempt === 100) throw error;
-        await this.time.advance(100);
-      }
-    }
+    return retry(async () => this.time.finish(run(await this.leader(regionId))), {
+      attempts: 101,
+      isRetryable: ({ retryable }) => retryable,
+      beforeRetry: () => this.time.advance(100),
+    });
   }
 
   async lead(regionId: number, storeId: number): Promise<void> {

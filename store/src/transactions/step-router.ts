@@ -14,6 +14,7 @@ import {
   sleep,
   toLatin1,
   overlaps,
+  backoffMs,
   type RpcServer,
   type KeyRange,
 } from "@rhea/common";
@@ -39,7 +40,7 @@ import { BATCH_BYTES, StepStream, serveSteps } from "./step-stream.js";
 
 /** A step is retried for this long, which covers an election. */
 const RETRY_FOR_MS = 2_000;
-const BACKOFF_MS = { first: 2, max: 200 } as const;
+const BACKOFF = { firstMs: 2, maxMs: 200 };
 const MAX_CACHED_ROUTES = 1_024;
 
 /** An entry of a step. `token`: only for resolving a committed intent. */
@@ -170,7 +171,7 @@ export class StepRouter {
         known = error.code === "SERVER_BUSY" ? this.#knownRoute(key) : undefined;
         if (clock.monotonicMs() >= deadlineMs) throw error;
       }
-      await sleep(scheduler, Math.min(BACKOFF_MS.first * 2 ** attempt, BACKOFF_MS.max));
+      await sleep(scheduler, backoffMs(BACKOFF, attempt));
     }
     throw new RheaError("SHUTTING_DOWN", `store ${this.#options.storeId} is shutting down`);
   }

@@ -2,7 +2,7 @@
  * One replica consistency check, run by the region's leader. A log entry pins the state on every replica, the leader
  * collects their digests, and a second entry quarantines replicas that differ from a quorum.
  */
-import { RheaError, sleep } from "@rhea/common";
+import { RheaError, sleep, backoffMs } from "@rhea/common";
 import {
   CommandKind,
   DigestStatus,
@@ -27,9 +27,8 @@ import {
 /** A replica that reports no progress for this long is skipped. */
 const TIMEOUT_MS = 5_000;
 const REQUEST_TIMEOUT_MS = 2_000;
-/** The first delay between two digest requests. It doubles each time. */
-const INITIAL_BACKOFF_MS = 5;
-const MAX_BACKOFF_MS = 500;
+/** Between two digest requests. */
+const BACKOFF = { firstMs: 5, maxMs: 500 };
 const MAX_COMPARISON_ID = 2 ** 31;
 
 export interface ComparingStore {
@@ -125,7 +124,7 @@ async function gather(
   let applied = 0;
   let movedMs = clock.monotonicMs();
   try {
-    for (let pauseMs = INITIAL_BACKOFF_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BACKOFF_MS)) {
+    for (let retries = 0; ; retries++) {
       let why: string;
       try {
         const response = await fetchDigest();
@@ -139,7 +138,7 @@ async function gather(
         why = RheaError.from(error).message;
       }
       if (clock.monotonicMs() - movedMs >= TIMEOUT_MS) return why;
-      await sleep(scheduler, pauseMs);
+      await sleep(scheduler, backoffMs(BACKOFF, retries));
     }
   } finally {
     calls.close();

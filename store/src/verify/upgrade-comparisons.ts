@@ -6,7 +6,15 @@
  * do not tell each other what they have compared, so a range whose leader moves is compared again rather than missed.
  * A restart before the end begins anew.
  */
-import { RheaError, firstWhere, overlaps, type Environment, type KeyRange, type TimerHandle } from "@rhea/common";
+import {
+  RheaError,
+  firstWhere,
+  overlaps,
+  backoffMs,
+  type Environment,
+  type KeyRange,
+  type TimerHandle,
+} from "@rhea/common";
 import { REPAIRED_ENGINE_LEVEL } from "@rhea/proto";
 import { subtractRanges } from "../format/descriptor.js";
 import { UPGRADE_COMPARISONS_KEY } from "../format/keys.js";
@@ -32,7 +40,7 @@ export interface UpgradeComparisonsOptions {
 }
 
 /** The pause between passes. It doubles while a pass leaves something open, as when a store is down. */
-const PAUSE_MS = { least: 2_000, most: 600_000 } as const;
+const BACKOFF = { firstMs: 2_000, maxMs: 600_000 };
 /** How long a store keeps looking out for leaders that move here before their region has been compared. */
 const WATCH_MS = 3_600_000;
 
@@ -49,7 +57,7 @@ export class UpgradeComparisons {
   #counts = { regions: 0, divergentRegions: 0 };
   /** When the cluster was first seen to be upgraded. */
   #startedMs: number | undefined;
-  #pauseMs: number = PAUSE_MS.least;
+  #retries = 0;
   #timer: TimerHandle | undefined;
   #isClosed = false;
 
@@ -68,7 +76,7 @@ export class UpgradeComparisons {
   }
 
   #schedulePass(): void {
-    this.#timer = this.#options.env.scheduler.setTimer(this.#pauseMs, () => void this.#runPass());
+    this.#timer = this.#options.env.scheduler.setTimer(backoffMs(BACKOFF, this.#retries), () => void this.#runPass());
   }
 
   async #runPass(): Promise<void> {
@@ -92,7 +100,7 @@ export class UpgradeComparisons {
     for (const region of due)
       if (this.#isDue(region) && !this.#isClosed && !isBusy()) await this.#compare(region.regionId);
     const regionsLeft = due.filter((region) => this.#isDue(region)).length;
-    this.#pauseMs = regionsLeft === 0 ? PAUSE_MS.least : Math.min(2 * this.#pauseMs, PAUSE_MS.most);
+    this.#retries = regionsLeft === 0 ? 0 : this.#retries + 1;
     if (due.length === 0) return env.clock.monotonicMs() - this.#startedMs >= WATCH_MS;
     const level = this.#counts.divergentRegions > 0 ? "warn" : "info";
     const what = regionsLeft === 0 ? "compared" : "has yet to compare";

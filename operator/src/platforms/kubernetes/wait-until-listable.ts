@@ -1,4 +1,4 @@
-import { RheaError } from "@rhea/common";
+import { retry } from "@rhea/common";
 import { delay, type KubeObject, type Resource } from "../../kube/index.js";
 import type { ClusterControllerOptions } from "./controller.js";
 
@@ -18,17 +18,13 @@ export async function waitUntilListable(
   signal: AbortSignal,
 ): Promise<void> {
   let reported = "";
-  for (;;) {
-    try {
-      await kube.list(resource, { namespace, signal });
-      return;
-    } catch (thrown) {
-      if (signal.aborted) throw thrown;
-      const { code, message } = RheaError.from(thrown);
+  await retry(() => kube.list(resource, { namespace, signal }), {
+    isRetryable: () => !signal.aborted,
+    beforeRetry({ code, message }) {
       if (code !== reported)
         logger.log("warn", `${resource.kind}s ${ADVICE[code] ?? "cannot be listed yet"}`, { error: message });
       reported = code;
-    }
-    await delay(scheduler, RETRY_MS, signal);
-  }
+      return delay(scheduler, RETRY_MS, signal);
+    },
+  });
 }

@@ -3,7 +3,15 @@
  * offset. `SnapshotSender` runs it.
  */
 import { createHash } from "node:crypto";
-import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type RpcStream } from "@rhea/common";
+import {
+  crc32,
+  errorFromWire,
+  RheaError,
+  backoffMs,
+  type DiskFile,
+  type Environment,
+  type RpcStream,
+} from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
 import type { OutgoingSnapshot } from "./outgoing-snapshots.js";
 import { senderTimeoutMs } from "./timeouts.js";
@@ -18,7 +26,7 @@ const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 /
 /** A connection counts as broken if a reply takes this long. */
 const REPLY_TIMEOUT_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */
-const BACKOFF_MS = { min: 20, max: 1_000 } as const;
+const BACKOFF = { firstMs: 20, maxMs: 1_000 };
 /**
  * A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again. After this many
  * such restarts, the next broken connection fails the transfer.
@@ -88,7 +96,7 @@ export class Transfer {
 
   /** Resolves when the snapshot is durable at the receiver. */
   async run(): Promise<void> {
-    let backoffMs: number = BACKOFF_MS.min;
+    let retries = 0;
     for (let windowBytes = WINDOW.firstBytes; ; windowBytes = WINDOW.afterBreakBytes) {
       const previousProgressMs = this.#lastProgressMs;
       const outcome = await this.#connect(windowBytes);
@@ -97,8 +105,8 @@ export class Transfer {
       const hasTimedOut = !hasProgressed && this.stuckMs >= senderTimeoutMs(this.#totalBytes);
       if (outcome.kind === "failed" || hasTimedOut || this.#restarts >= MAX_RESTARTS) throw outcome.error;
       this.#options.onBreak(outcome.error);
-      backoffMs = hasProgressed ? BACKOFF_MS.min : Math.min(2 * backoffMs, BACKOFF_MS.max);
-      await this.#wait(backoffMs);
+      retries = hasProgressed ? 0 : retries + 1;
+      await this.#wait(backoffMs(BACKOFF, retries));
     }
   }
 

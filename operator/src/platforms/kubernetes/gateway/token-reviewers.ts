@@ -2,7 +2,7 @@
  * Maintains the subjects of the chart's ClusterRoleBinding for TokenReviews. One binding serves all gateways, because
  * RBAC can restrict a patch to one name but not a creation, and a RheaCluster cannot own a cluster-scoped object.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, retry } from "@rhea/common";
 import { RESOURCES, type ClusterRoleBinding } from "../../../kube/index.js";
 import { gatewayName, type ClusterIdentity } from "../../../specs/index.js";
 import type { PlatformDeps } from "../deps.js";
@@ -60,18 +60,14 @@ async function updateSubjects(
   const name = settings.tokenReviewBinding;
   if (name === undefined) return;
   const writer = new Writer({ kube, isLeader }, name, undefined, () => TIMEOUT_MS);
-  for (let attempt = 1; ; attempt++) {
+  const update = async (): Promise<void> => {
     const binding = await kube.find(RESOURCES.clusterRoleBindings, { name }, { timeoutMs: TIMEOUT_MS });
     const before = binding?.subjects ?? [];
     const subjects = change(before);
     if (subjects.length === before.length) return;
     if (binding === undefined)
       throw new RheaError("KUBE_NOT_FOUND", `ClusterRoleBinding ${name} does not exist: apply the chart again`);
-    try {
-      await writer.patch(RESOURCES.clusterRoleBindings, binding, { subjects });
-      return;
-    } catch (error) {
-      if (RheaError.from(error).code !== "KUBE_CONFLICT" || attempt === ATTEMPTS) throw error;
-    }
-  }
+    await writer.patch(RESOURCES.clusterRoleBindings, binding, { subjects });
+  };
+  await retry(update, { attempts: ATTEMPTS, isRetryable: ({ code }) => code === "KUBE_CONFLICT" });
 }

@@ -8,6 +8,7 @@
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
+import { backoffMs } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { secretsOf, type SecretTexts } from "../../../api/index.js";
 import {
@@ -26,7 +27,7 @@ import { startWatchdog } from "../watchdog.js";
 
 /** The agent takes up to ten seconds for its last point. */
 const STOP_GRACE_MS = 12_000;
-const MAX_BACKOFF_MS = 60_000;
+const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 
 interface Options {
   readonly layout: Layout;
@@ -80,8 +81,7 @@ export class LocalJobs {
     if (run?.input === input) {
       const process = this.#supervisor?.state(name);
       const isDue =
-        process?.kind === "exited" &&
-        nodeClock.monotonicMs() - process.atMs >= Math.min(MAX_BACKOFF_MS, 1_000 * 2 ** process.failures);
+        process?.kind === "exited" && nodeClock.monotonicMs() - process.atMs >= backoffMs(BACKOFF, process.failures);
       if (!isDue || (run.state.kind === "succeeded" && job.kind !== "agent")) return run.state;
     } else await this.stop(name);
     await this.#start(name, job, input);

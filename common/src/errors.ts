@@ -232,6 +232,10 @@ export interface ErrorDetails {
   readonly offset?: number;
   /** For CORRUPTION: the replica that has stopped may hold acknowledged writes that no other has. */
   readonly isOnlyCopy?: boolean;
+  /** For NOT_FOUND: the location has no backups at all. */
+  readonly hasNoBackups?: boolean;
+  /** For NOT_FOUND: the time of the last earlier restore point that has the keyspace, in RFC 3339. */
+  readonly lastPointTime?: string;
   /** Position in a configuration file, 1-based. */
   readonly line?: number;
   readonly column?: number;

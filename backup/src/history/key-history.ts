@@ -98,5 +98,5 @@ export async function keyHistory(
 /** For an error message: when a key that `point` lacks last existed. */
 export function lastPointWithKey(dependencies: HistoryDependencies, point: RestorePoint, key: KeyRef): Promise<string> {
   const exists = ({ value }: KeyVersion): boolean => value !== undefined;
-  return describeLastPoint(dependencies, point, () => trackerOf(key), exists);
+  return describeLastPoint(dependencies, point, () => trackerOf(key), exists).then(({ text }) => text);
 }

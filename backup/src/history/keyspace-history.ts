@@ -138,8 +138,8 @@ export async function missingKeyspace(
   point: RestorePoint,
   name: string,
 ): Promise<RheaError> {
-  const last = await describeLastPoint(dependencies, point, () => new KeyspaceTracker(name), isServing);
+  const { text, ...details } = await describeLastPoint(dependencies, point, () => new KeyspaceTracker(name), isServing);
   const others = point.ranges.flatMap(({ start, end }) => keyspaceAt(start, end) ?? []).filter((each) => each !== name);
   const listed = others.length === 0 ? "" : `; this one has ${others.slice(0, SHOWN_NAMES).join(", ")}`;
-  return new RheaError("NOT_FOUND", `restore point ${point.id} has no keyspace ${name}: ${last}${listed}`);
+  return new RheaError("NOT_FOUND", `restore point ${point.id} has no keyspace ${name}: ${text}${listed}`, { details });
 }

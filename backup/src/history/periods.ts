@@ -99,16 +99,13 @@ function periodsOf<State extends Comparable>(observations: readonly Observation<
   return periods;
 }
 
-/**
- * Says which point is the last with a wanted state, to follow the message that a point lacks something. The operator
- * rewrites the exact text `Z (--id ` (operator/src/backup/field-names.ts).
- */
+/** Says which point is the last with a wanted state, to follow the message that a point lacks something. */
 export async function describeLastPoint<State extends Comparable>(
   dependencies: Omit<HistoryDependencies, "onDamage">,
   { clusterId, timeMs }: { readonly clusterId: number; readonly timeMs: number },
   newTracker: () => Tracker<State>,
   isWanted: (state: State) => boolean,
-): Promise<string> {
+): Promise<{ text: string; lastPointTime?: string }> {
   let damage = "";
   const searching = {
     ...dependencies,
@@ -118,7 +115,8 @@ export async function describeLastPoint<State extends Comparable>(
     (await readPeriods(searching, window, () => [newTracker()], isWanted))[0]?.findLast(({ state }) => isWanted(state));
   const earlier = await lastIn({ clusterId, untilMs: timeMs });
   const found = earlier ?? (await lastIn({ clusterId, sinceMs: timeMs + 1 }));
-  if (found === undefined) return `no other point has it either${damage}`;
+  if (found === undefined) return { text: `no other point has it either${damage}` };
   const when = earlier === undefined ? "only later points have it, the last at" : "it last existed at";
-  return `${when} ${rfc3339(found.toMs)} (--id ${found.lastId})${damage}`;
+  const text = `${when} ${rfc3339(found.toMs)} (--id ${found.lastId})${damage}`;
+  return { text, ...(earlier && { lastPointTime: rfc3339(earlier.toMs) }) };
 }

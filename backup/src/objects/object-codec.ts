@@ -108,7 +108,7 @@ function findKey(name: string, keyId: string, keys: readonly EncryptionKey[]): E
   if (key !== undefined) return key;
   const problem =
     keys.length === 0
-      ? "no encryption key was given: pass --encryption-key-file"
+      ? "no encryption key was given: set --encryption-key-file"
       : `the wrong key was given (${keys.map(({ id }) => id).join(", ")}): add the right one to --encryption-key-file`;
   const summary =
     "the destination's backups are encrypted with a key that is missing: add it to --encryption-key-file, or change --to to a new location";

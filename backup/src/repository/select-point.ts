@@ -157,11 +157,11 @@ export async function selectPoint(
 ): Promise<{ target: Manifest; warnings: string[] }> {
   const { location } = repository.store;
   const { atMs, clusterId, covering } = selector;
-  // The operator recognizes the ending "has no backups", and then suggests `restoreFrom.ifExists`.
   if (chains.length === 0)
     throw new RheaError(
       "NOT_FOUND",
       `${location} has no backups${clusterId === undefined ? "" : ` of cluster ${clusterId}`}`,
+      { details: { hasNoBackups: clusterId === undefined } },
     );
   if (selector.id !== undefined) return { target: await selectById(repository, chains, selector), warnings: [] };
 
@@ -193,6 +193,6 @@ export async function selectPoint(
   }
   const windows = describeWindows(chains);
   if (atMs === undefined) throw new RheaError("NOT_FOUND", `${location} has no usable backup: ${windows}`);
-  const advice = "choose a time in it, or an --id from rheactl backup list --points";
+  const advice = "choose a time in it, or set --id to a point from rheactl backup list --points";
   throw new RheaError("INVALID_ARGUMENT", `${rfc3339(atMs)} is outside the restorable window: ${windows}; ${advice}`);
 }

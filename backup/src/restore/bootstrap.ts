@@ -28,8 +28,7 @@ interface Dependencies extends Pick<RestoreDependencies, "repository" | "nowMs" 
 
 /**
  * Only reads. Takes up to two minutes if a former cluster has archived recently. Throws ALREADY_EXISTS for backups that
- * are in the way, OPERATION_REFUSED if their cluster still archives, and any error of the location. The operator turns
- * ALREADY_EXISTS into the reason BackupsExist, and rewrites the exact text `--bootstrap=if-exists` in messages.
+ * are in the way, OPERATION_REFUSED if their cluster still archives, and any error of the location.
  */
 export async function decideBootstrap(
   dependencies: Dependencies,

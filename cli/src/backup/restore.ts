@@ -27,7 +27,7 @@ import { bytesText } from "../output.js";
 import { clusterNameOf, openRepositoryStorage } from "./repository-flags.js";
 import { bootstrapOf, requestOf, type RestoreFlags } from "./restore-flags.js";
 import { countsText, planRecord, planText, scopeText } from "./restore-report.js";
-import { writeResultFile } from "./result-file.js";
+import { writeFailure, writeResultFile } from "./result-file.js";
 import { RUNTIME } from "./run-source.js";
 
 /** Above its default, this turns off the client's load shedding, which would fail throttled writes. */
@@ -94,6 +94,9 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
     const planned = await planRestore(dependencies, { ...request, selector, onConflict }, target);
     const plan = { ...planned, warnings: [...planned.warnings, ...managed] };
     await showAndApply({ context, flags, progress, dependencies }, plan).finally(() => plan.source.close());
+  } catch (error) {
+    await writeFailure(cli.cwd, flags.resultFile, error);
+    throw error;
   } finally {
     progress.clear();
   }

@@ -1,7 +1,7 @@
 /** The result of a backup or restore job, which the operator reads from the pod's termination message. */
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { writeError } from "@rhea/common";
+import { RheaError, writeError } from "@rhea/common";
 
 /** A pod's termination message is limited to 4 KiB. */
 const MAX_WARNINGS_BYTES = 3_000;
@@ -22,6 +22,18 @@ export async function writeResultFile(
   await writeFile(resolve(cwd, file), `${JSON.stringify(result)}\n`).catch((error: unknown) => {
     throw writeError("writing --result-file", error);
   });
+}
+
+/**
+ * Writes a failure that has a cause for the operator to act on: the cause as JSON, then the error as it is printed. A
+ * pod's log is its termination message only while this file is empty.
+ */
+export async function writeFailure(cwd: string, file: string | undefined, thrown: unknown): Promise<void> {
+  const { code, message, details } = RheaError.from(thrown);
+  const cause = JSON.stringify(details, ["hasNoBackups", "lastPointTime"]);
+  if (file === undefined || cause === "{}") return;
+  // The job's own error matters more than a failure to write it.
+  await writeFile(resolve(cwd, file), `${cause}\nerror ${code}: ${message.slice(0, 1_000)}\n`).catch(() => undefined);
 }
 
 function truncate(warnings: readonly string[]): readonly string[] {

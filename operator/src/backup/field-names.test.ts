@@ -6,11 +6,11 @@ describe("a job's message in a condition", () => {
     ["cluster", "choose one with --source-cluster; a", "choose one with restoreFrom.sourceClusterId; a"],
     [
       "cluster",
-      "or an --id from rheactl backup list --points",
-      "or a restoreFrom.id from rheactl backup list --points",
+      "or set --id to a point from rheactl backup list --points",
+      "or set restoreFrom.id to a point from rheactl backup list --points",
     ],
     ["keyspace", "choose an earlier point with --at", "choose an earlier point with restoreFrom.time"],
-    ["keyspace", "at 12:00:00Z (--id p)", "at 12:00:00Z (set restoreFrom.time to that, or restoreFrom.id to p)"],
+    ["keyspace", "at 12:00:00Z (--id p)", "at 12:00:00Z (restoreFrom.id p)"],
     ["keyspace", "choose one with --source-cluster", "choose one with rheactl restore --source-cluster"],
     [
       "backup",

@@ -62,13 +62,9 @@ export function nameFields(message: string, subject: Subject): string {
     .join("");
 }
 
-/** The literal phrases must match the wording of `rheactl`. They contain flags, so they are replaced before FLAG is. */
 function rewriteProse(text: string, subject: Subject): string {
   return text
     .replaceAll("--bootstrap=if-exists", "restoreFrom: { ifExists: true }")
-    .replace(/\bpass (?=--(encryption|s3)-)/g, "set ")
-    .replaceAll("an --id", "a --id")
-    .replaceAll("Z (--id ", "Z (set --at to that, or --id to ")
     .replace(FLAG, (token, verb: string | undefined, flag: string, equals: string) => {
       const field = FIELDS[subject][flag];
       if (typeof field === "string") return `${verb ?? ""}${field}${equals === "" ? "" : ": "}`;

@@ -6,6 +6,7 @@
 export { parseAgentReport, type AgentReport } from "./agent-report.js";
 export { backupHealth, type LastPoint } from "./health.js";
 export {
+  causeOf,
   describeFailure,
   describeRestore,
   lacksBootstrap,

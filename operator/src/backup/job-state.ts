@@ -3,6 +3,7 @@
  * translation into status messages. The job may be of an older version than the operator, so its output is parsed
  * leniently, and an unknown command or flag is reported as a need to upgrade.
  */
+import type { ErrorDetails } from "@rhea/common";
 import type { RheaBackupStatus } from "../api/index.js";
 import { nameFields, type Subject } from "./field-names.js";
 
@@ -13,13 +14,15 @@ interface JobResult {
   readonly warnings?: readonly string[];
 }
 
+type FailureCause = Pick<ErrorDetails, "hasNoBackups" | "lastPointTime">;
+
 export type JobState =
   | { readonly kind: "starting" }
   /** It cannot start, for example without its Secret. */
   | { readonly kind: "blocked"; readonly why: string }
-  /** `lastFailure` is why the previous attempt ended. */
-  | { readonly kind: "running"; readonly lastFailure?: string | undefined }
-  | { readonly kind: "failed"; readonly why: string }
+  /** `lastFailure` is why the previous attempt ended, and `report` is its result file. */
+  | { readonly kind: "running"; readonly lastFailure?: string | undefined; readonly report?: string | undefined }
+  | { readonly kind: "failed"; readonly why: string; readonly report?: string | undefined }
   | { readonly kind: "succeeded"; readonly result: JobResult | undefined };
 
 const MAX_MESSAGE_LENGTH = 600;
@@ -48,7 +51,7 @@ export function describeRestore({ id, time, warnings = [] }: JobResult, subject:
 
 /**
  * Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. Add no
- * text around the error: restore-gate.ts matches the code at its start and the words at its end.
+ * text around the error: restore-gate.ts matches the code at its start.
  */
 export function describeFailure(output: string, exit: string): string {
   const lines = output.trim().split("\n");
@@ -65,7 +68,20 @@ export function describeFailure(output: string, exit: string): string {
 /** Why a job cannot start, has failed, or failed before its current attempt. */
 export function problemOf(state: JobState, subject: Subject): string | undefined {
   const why = state.kind === "running" ? state.lastFailure : "why" in state ? state.why : undefined;
-  return why && nameFields(why, subject);
+  const { lastPointTime } = causeOf(state);
+  return why && nameFields(lastPointTime === undefined ? why : `${why}; set --at to ${lastPointTime}`, subject);
+}
+
+/** Reads the cause from the first line of a failed job's result file. */
+export function causeOf(state: JobState): FailureCause {
+  const report = ("report" in state ? state.report : undefined)?.trim() ?? "";
+  try {
+    return { ...(JSON.parse(report.split("\n", 1).join()) as FailureCause) };
+  } catch {
+    // Images up to 0.2.0 write no such line, so the report is the end of their log.
+    const lastPointTime = /it last existed at ([-\d]+T[\d:.]+Z)/.exec(report)?.[1];
+    return lastPointTime === undefined ? { hasNoBackups: report.endsWith("has no backups") } : { lastPointTime };
+  }
 }
 
 /** Whether the job failed because its image cannot look for a former cluster's backups. */

@@ -9,7 +9,7 @@
 import { STARTED_EMPTY } from "@rhea/proto";
 import type { Condition, RheaClusterSpec } from "../api/index.js";
 import type { PdView, Plan } from "../plan/index.js";
-import { describeRestore, problemOf, type JobState } from "./job-state.js";
+import { causeOf, describeRestore, problemOf, type JobState } from "./job-state.js";
 import { startsClosed } from "./jobs.js";
 
 export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "message">;
@@ -91,7 +91,7 @@ export function restoredCondition(
       "ManualRestore",
       "the cluster refuses clients until rheactl restore has finished; if it was interrupted, run it again",
     );
-  if (gate === "closed") return condition("False", ...whyClosed(spec, problemOf(job, "cluster")));
+  if (gate === "closed") return condition("False", ...whyClosed(spec, job));
   if (spec.restoreFrom === undefined) return undefined;
   const before = conditions.find(({ type }) => type === "Restored");
   if (gate === "standby")
@@ -100,15 +100,13 @@ export function restoredCondition(
   return condition("True", reason, message + pinningAdvice(spec));
 }
 
-function whyClosed(
-  { backup, restoreFrom }: RheaClusterSpec,
-  problem: string | undefined,
-): [reason: string, message: string] {
+function whyClosed({ backup, restoreFrom }: RheaClusterSpec, job: JobState): [reason: string, message: string] {
+  const problem = problemOf(job, "cluster");
   const closed = "the cluster refuses clients until";
   if (restoreFrom !== undefined) {
     if (problem !== undefined) {
       const isPinned = PINNING_FIELDS.some((field) => restoreFrom[field] !== undefined);
-      const mayStartEmpty = !isPinned && restoreFrom.ifExists !== true && problem.endsWith("has no backups");
+      const mayStartEmpty = !isPinned && restoreFrom.ifExists !== true && causeOf(job).hasNoBackups === true;
       return ["RestoreFailed", mayStartEmpty ? `${problem}: to start empty, set restoreFrom.ifExists: true` : problem];
     }
     const wait = "its backup, if any, is restored; that begins two minutes after the former cluster's last point";

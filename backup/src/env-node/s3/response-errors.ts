@@ -102,7 +102,7 @@ export function s3Error(thrown: unknown, region: string, permission: string): Rh
   if (status === 401 || status === 403)
     return error("PERMISSION_DENIED", `access denied: the bucket must exist, and the credentials need ${permission}`);
   if (/^[\w-]+$/.test(failure.region) && failure.region !== region) {
-    return error("INVALID_CONFIG", `wrong region ${region}: pass --s3-region ${failure.region}, or set AWS_REGION`);
+    return error("INVALID_CONFIG", `wrong region ${region}: use --s3-region ${failure.region}, or set AWS_REGION`);
   }
   if (status >= 300 && status < 400)
     return error("INVALID_CONFIG", "the server redirects: check the endpoint and region");

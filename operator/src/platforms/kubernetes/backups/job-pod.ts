@@ -67,9 +67,10 @@ export function jobStateOf(pod: Pod | undefined): JobState {
   if (pod.metadata?.deletionTimestamp !== undefined) return { kind: "starting" };
   const last = state?.terminated ?? lastState?.terminated;
   const why = last && describeFailure(last.message ?? "", `exit code ${last.exitCode} (${last.reason ?? "Error"})`);
-  if (pod.status?.phase === "Failed") return { kind: "failed", why: pod.status.message ?? why ?? "its pod has failed" };
-  if (state?.running !== undefined) return { kind: "running", lastFailure: why };
-  if (why !== undefined) return { kind: "failed", why };
+  if (pod.status?.phase === "Failed")
+    return { kind: "failed", why: pod.status.message ?? why ?? "its pod has failed", report: last?.message };
+  if (state?.running !== undefined) return { kind: "running", lastFailure: why, report: last?.message };
+  if (why !== undefined) return { kind: "failed", why, report: last?.message };
   const problem = findInitProblem(pod) ?? findProblem(pod, [], []);
   if (problem === undefined || problem.cause === "starting") return { kind: "starting" };
   return { kind: "blocked", why: `pod ${pod.metadata?.name ?? ""}: ${problem.why}` };

@@ -142,13 +142,14 @@ describe("restoreFrom of a RheaKeyspace", () => {
     f.api.edit(RESOURCES.pods, POD, jobPodStatus(1, "error NOT_FOUND: s3://private has only a"));
     assert.equal(await f.reconcile("t", "tenant"), "RestoreFailed");
     assert.doesNotMatch(JSON.stringify(f.object("t", "tenant")), /private/);
-    f.api.edit(
-      RESOURCES.pods,
-      POD,
-      jobPodStatus(1, "error NOT_FOUND: it last existed at 2026-05-01T12:00:00.000Z; private"),
-    );
-    await f.reconcile("t", "tenant");
-    assert.match(JSON.stringify(f.object("t", "tenant")), /12:00:00.000Z: set restoreFrom.time to that"/);
+    for (const report of [
+      '{"lastPointTime":"2026-05-01T12:00:00.000Z"}\nerror NOT_FOUND: private',
+      "error NOT_FOUND: it last existed at 2026-05-01T12:00:00.000Z; private, as 0.2.0 says it",
+    ]) {
+      f.api.edit(RESOURCES.pods, POD, jobPodStatus(1, report));
+      await f.reconcile("t", "tenant");
+      assert.match(JSON.stringify(f.object("t", "tenant")), /12:00:00.000Z: set restoreFrom.time to that"/);
+    }
     const name = keyspaceNameOf(tenant({}));
     f.infos.set(name, infoOf({ name, id: 7, owner: "RheaKeyspace tenant/t a-1" }));
     f.api.edit(RESOURCES.pods, POD, succeeded(`keyspace ${name} was replaced`, "s3://private is damaged"));

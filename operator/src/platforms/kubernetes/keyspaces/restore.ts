@@ -4,7 +4,7 @@
  */
 import type { Logger } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, type RheaClusterSpec } from "../../../api/index.js";
-import { describeRestore, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
+import { causeOf, describeRestore, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { findJobPod, jobPodName, jobStateOf, ensureJobPod, type JobContext } from "../backups/job-pod.js";
 import { ownerText, readiness, type ObservedKeyspace, type RheaKeyspaceObject, type Readiness } from "./observed.js";
@@ -44,8 +44,7 @@ export async function syncRestore(
   if (why === undefined) return condition;
   if (!isCrossNamespace(object)) return readiness("RestoreFailed", why);
   // The full error can name the bucket, the cluster's Secrets and other tenants' keyspaces.
-  // The pattern must match the message in backup/src/history/periods.ts.
-  const lastTime = /it last existed at ([-\d]+T[\d:.]+Z)/.exec(why)?.[1];
+  const lastTime = causeOf(state).lastPointTime;
   if (lastTime !== undefined)
     return readiness("RestoreFailed", `the keyspace last existed at ${lastTime}: set restoreFrom.time to that`);
   const cause = /\bNOT_FOUND\b/.test(why)

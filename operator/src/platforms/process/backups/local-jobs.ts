@@ -149,8 +149,8 @@ export class LocalJobs {
     const before = this.state(name);
     const logOffset = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;
     await this.#supervisor.start(name, { script, args, env, logFile });
-    const lastFailure = before.kind === "failed" ? before.why : undefined;
-    this.#runs.set(name, { input, statusAddress, logOffset, state: { kind: "running", lastFailure } });
+    const { why: lastFailure, report } = before.kind === "failed" ? before : {};
+    this.#runs.set(name, { input, statusAddress, logOffset, state: { kind: "running", lastFailure, report } });
     if (lastFailure === undefined) onEvent(`${name} started; its log: ${logFile}`);
   }
 
@@ -162,16 +162,12 @@ export class LocalJobs {
       // A log that is shorter than the offset was rotated during the run.
       return bytes.toString("utf8", offset <= bytes.length ? offset : 0);
     };
+    const report = read(this.#fileOf(name, "result.json"));
+    const log = () => read(this.#options.layout.logFile(name), run.logOffset);
     run.state =
       exit === 0
-        ? { kind: "succeeded", result: parseResult(read(this.#fileOf(name, "result.json"))) }
-        : {
-            kind: "failed",
-            why: describeFailure(
-              read(this.#options.layout.logFile(name), run.logOffset),
-              `rheactl ended with ${String(exit)}`,
-            ),
-          };
+        ? { kind: "succeeded", result: parseResult(report) }
+        : { kind: "failed", why: describeFailure(log(), `rheactl ended with ${String(exit)}`), report };
     this.#options.onEnd();
   }
 }

@@ -205,3 +205,14 @@ export function numbersOutOfRange(config: ClusterConfigInit) {
     return isAllowed ? [] : [{ name, message }];
   });
 }
+
+type Labels = Readonly<Record<string, string>>;
+
+/** Whether two stores have the same value at the isolation level, and no wider label tells them apart. */
+export function isSameDomain(one: Labels, other: Labels, locationLabels: readonly string[], level: string): boolean {
+  for (const label of locationLabels) {
+    if (label === level) break;
+    if (one[label] !== undefined && other[label] !== undefined && one[label] !== other[label]) return false;
+  }
+  return one[level] !== undefined && one[level] === other[level];
+}

@@ -16,7 +16,13 @@ export {
   VerifyMethods,
 } from "./methods.js";
 export type { Method } from "./methods.js";
-export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
+export {
+  CLUSTER_SETTINGS,
+  isSameDomain,
+  labelNames,
+  numbersOutOfRange,
+  type ClusterSettingName,
+} from "./cluster-settings.js";
 export {
   BACKUP_PACKS_LEVEL,
   BASE_LEVEL,
@@ -109,6 +115,7 @@ export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
 export { NOT_PRIMARY, STANDBY_GATE } from "./standby.js";
+export { OPENING_PHASES, PROTOCOL_VERSION, UNKNOWN_TXN_OPS } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";

@@ -1,12 +1,10 @@
 /** `kubectl rhea drain`, `undo` and `restart`. They patch the custom resources, and the operator does the work. */
 import { RheaError } from "@rhea/common";
+import { RESTARTED_AT_ANNOTATION } from "@rhea/common/kubernetes";
 import { RESOURCES } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";
 import { findRheaCluster, findRheaStore } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
-
-/** A new value restarts all pods of the cluster, one by one. Must match the operator's `RESTARTED_AT_ANNOTATION`. */
-const RESTARTED_AT = "rheakv.io/restarted-at";
 
 /** `drain NAME STORE`: empties a store and puts another in its place. */
 export async function drainStore(context: PluginContext, name: string, storeName: string): Promise<void> {
@@ -51,7 +49,7 @@ export async function restartAll(context: PluginContext, name: string): Promise<
   await kube.client.mergePatch(
     RESOURCES.rheaClusters,
     { namespace, name },
-    { metadata: { annotations: { [RESTARTED_AT]: at } } },
+    { metadata: { annotations: { [RESTARTED_AT_ANNOTATION]: at } } },
   );
   await printText(
     context,

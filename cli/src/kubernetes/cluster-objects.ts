@@ -1,11 +1,9 @@
 /** Reads a RheaCluster and what belongs to it from Kubernetes. */
 import type { Duplex } from "node:stream";
 import { RheaError } from "@rhea/common";
+import { CLUSTER_LABEL } from "@rhea/common/kubernetes";
 import type { RheaCluster, RheaClusterStatus, RheaStore } from "@rhea/operator";
 import { RESOURCES, type KubeClient, type Pod } from "@rhea/operator/kube";
-
-/** Label that every object of a cluster carries. */
-const CLUSTER_LABEL = "rheakv.io/cluster";
 
 /** The plugin's access to Kubernetes. */
 export interface KubeAccess {

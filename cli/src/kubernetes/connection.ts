@@ -6,6 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
+import { COMPONENT_LABEL, PORTS, clientSecretName } from "@rhea/common/kubernetes";
 import { rheaContainerStatus, RESOURCES } from "@rhea/operator/kube";
 import type { CliEnvironment, Target } from "../environment.js";
 import { warn } from "../diagnostics.js";
@@ -15,10 +16,6 @@ import type { PluginContext } from "./context.js";
 import { dashboardOptions } from "./dashboard.js";
 import { createPrivateTempDir } from "./temp-dir.js";
 import { openTunnel } from "./tunnel.js";
-
-// These ports and the name of the client's Secret must match operator/src/specs/identity.ts.
-const PD_PORT = 7400;
-const STORE_PORT = 7410;
 
 /** A cluster that commands can be run against. */
 export interface ClusterConnection {
@@ -46,7 +43,7 @@ export async function connectCluster(
   const tunnel = openTunnel(
     (pod, port, socket) => kube.forward(pod, port, socket),
     (address, error) => {
-      const isExpected = expectsStoresDown && address.endsWith(`:${STORE_PORT}`);
+      const isExpected = expectsStoresDown && address.endsWith(`:${PORTS.store}`);
       if (!isExpected) warn(context, `tunnel to ${address}: ${RheaError.from(error).message}`);
     },
   );
@@ -123,17 +120,17 @@ async function addressesOf(kube: KubeAccess, cluster: FoundCluster) {
   const pdPods = host === undefined ? pods : await listPods(kube, { ...cluster, name: host });
   const addressesWith = (component: string, port: number) =>
     (component === "pd" ? pdPods : pods)
-      .filter(({ metadata }) => metadata?.labels?.["app.kubernetes.io/component"] === component)
+      .filter(({ metadata }) => metadata?.labels?.[COMPONENT_LABEL] === component)
       // A sidecar that cannot start keeps the phase at Pending.
       .filter((pod) => pod.status?.phase === "Running" || rheaContainerStatus(pod)?.state?.running !== undefined)
       .map(({ metadata, spec }) => `${metadata?.name ?? ""}.${spec?.subdomain ?? ""}.${cluster.namespace}.svc:${port}`);
-  return { pd: addressesWith("pd", PD_PORT), stores: addressesWith("store", STORE_PORT) };
+  return { pd: addressesWith("pd", PORTS.pd), stores: addressesWith("store", PORTS.store) };
 }
 
 /** Writes the client certificate to files that only this user reads; undefined for a cluster without TLS. */
 async function clientCertificate(kube: KubeAccess, { name, namespace, object }: FoundCluster) {
   if (object.spec.tls?.enabled === false) return undefined;
-  const secretName = `${name}-client`;
+  const secretName = clientSecretName({ name });
   const secret = await kube.client.find(RESOURCES.secrets, { namespace, name: secretName });
   const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((entry) => secret?.data?.[entry]);
   if (ca === undefined || cert === undefined || key === undefined) {

@@ -1,4 +1,5 @@
 /** `recover NAME`: runs `rheactl recover` through the tunnel, and waits for the operator to replace the lost stores. */
+import { claimName } from "@rhea/common/kubernetes";
 import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "@rhea/operator/kube";
@@ -56,18 +57,15 @@ export async function recoverCluster(
     .finally(() => connection.close());
 }
 
-/**
- * Whether a store's data claim is gone. False for a store that the operator did not create, which never had one. The
- * name must match the operator's `claimName`: otherwise every claim seems gone, and `--yes` bans stores that are only
- * unreachable.
- */
+/** Whether a store's data claim is gone. False for a store that the operator did not create, which never had one. */
 async function isClaimMissing(
   { kube }: PluginContext,
   { name, namespace }: FoundCluster,
   store: string,
 ): Promise<boolean> {
   if (!store.startsWith(`${name}-store-`)) return false;
-  return (await kube.client.find(RESOURCES.persistentVolumeClaims, { namespace, name: `data-${store}` })) === undefined;
+  const claim = { namespace, name: claimName(store, "data") };
+  return (await kube.client.find(RESOURCES.persistentVolumeClaims, claim)) === undefined;
 }
 
 /** Returns the final state in words. */

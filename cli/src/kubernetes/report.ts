@@ -5,6 +5,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";
+import { CLUSTER_LABEL, COMPONENT_LABEL } from "@rhea/common/kubernetes";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
@@ -41,7 +42,7 @@ export async function writeReport(
     save("events.json", renderJson(items));
   });
   await gather("volumes", async () => {
-    const labelSelector = `rheakv.io/cluster=${name}`;
+    const labelSelector = `${CLUSTER_LABEL}=${name}`;
     const { items } = await kube.client.list(RESOURCES.persistentVolumeClaims, {
       namespace: cluster.namespace,
       labelSelector,
@@ -57,7 +58,7 @@ export async function writeReport(
   async function saveLogs({ metadata, status }: Pod) {
     const key = { namespace: cluster.namespace, name: metadata?.name ?? "" };
     // Rhea's container is named after its component. With a sidecar, the API server requires the name.
-    const container = metadata?.labels?.["app.kubernetes.io/component"];
+    const container = metadata?.labels?.[COMPONENT_LABEL];
     const hasRestarted = (status?.containerStatuses ?? []).some(
       ({ name, restartCount }) => name === container && restartCount > 0,
     );

@@ -1,5 +1,6 @@
 /** Replaces a PD that has lost its quorum with an empty one, whose records a recovery then rebuilds from the stores. */
 import { ERROR_CODES, RheaError } from "@rhea/common";
+import { CLUSTER_LABEL, COMPONENT_LABEL, PD_LOST_DATA } from "@rhea/common/kubernetes";
 import type { RheaCluster } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
 import { requireConfirmation } from "../commands/context.js";
@@ -18,8 +19,7 @@ export interface ResetPdOptions {
 }
 
 const refusal = (why: string) => new RheaError("OPERATION_REFUSED", `cannot recover: ${why}`);
-/** Matches the wording that operator/src/plan/status.ts writes. */
-const hasEmptyPd = ({ status }: FoundCluster) => status.pd?.message?.includes("has lost its data") === true;
+const hasEmptyPd = ({ status }: FoundCluster) => status.pd?.message?.includes(PD_LOST_DATA) === true;
 const isReady = ({ status }: Pod) =>
   status?.conditions?.some((each) => each.type === "Ready" && each.status === "True") === true;
 
@@ -37,7 +37,7 @@ export async function resetPdIfLost(
     if (isForced) throw refusal(`${name} uses the PD of ${host}: recover that cluster first`);
     return;
   }
-  const selection = { namespace, labelSelector: `rheakv.io/cluster=${name},app.kubernetes.io/component=pd` };
+  const selection = { namespace, labelSelector: `${CLUSTER_LABEL}=${name},${COMPONENT_LABEL}=pd` };
   const { items: pods } = await kube.client.list(RESOURCES.pods, selection);
   if (status.pd?.ready !== false || hasEmptyPd(cluster) || pods.some(isReady)) {
     if (isForced) warn(context, "--reset-pd has no effect: PD is not known to be down");

@@ -10,6 +10,7 @@ import {
   RangeDigest,
   TTL_CHECKS_LEVEL,
   TxnOp,
+  UNKNOWN_TXN_OPS,
   highestKeyOf,
   isRangeCheck,
   needsLevel,
@@ -36,8 +37,6 @@ export type TransactionEntry = KeyValueInit & {
 const NO_REVISION = 0;
 /** No range has this digest. */
 const NO_DIGEST = Buffer.alloc(RangeDigest.BYTES, 0xff);
-/** How a build of feature level 8 to 10 refuses the operations that came later. */
-const UNKNOWN_OPS = "is not a set of TxnOp";
 
 export const isWrite = ({ ops }: TransactionEntry): boolean => ops === TxnOp.TXN_PUT || ops === TxnOp.TXN_DELETE;
 
@@ -111,7 +110,7 @@ export function sendTransaction(
   const call = { name, keys, command, isReadOnly: !entries.some(isWrite) };
   return new Promise((resolve, reject) => {
     const fail = (error: RheaError): void =>
-      reject(error.message.includes(UNKNOWN_OPS) ? unsupported(entries, error) : error);
+      reject(error.message.includes(UNKNOWN_TXN_OPS) ? unsupported(entries, error) : error);
     submit(ctx, crossRegionOperation(ctx, call, { resolve, reject: fail }), options);
   });
 }

@@ -2,6 +2,7 @@
  * Fallback store addresses for route lookups while PD is down: the stores' Kubernetes Service, and addresses cached by
  * an earlier client.
  */
+import { PORTS, serviceName } from "@rhea/common/kubernetes";
 import type { StoreCache } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import { isAddress } from "../options.js";
@@ -9,7 +10,10 @@ import { isAddress } from "../options.js";
 /** One reachable store is enough: it lists the others. */
 const MAX_CACHED = 64;
 /** PD's Service or one of its pods, as the operator names them. */
-const PD_ON_KUBERNETES = /^(?:[^.]+\.)?([^.]+)-pd\.([^.]+\.svc(?:\.[^:]+)?):7400$/;
+const PD_ON_KUBERNETES = new RegExp(
+  String.raw`^(?:[^.]+\.)?${serviceName({ name: "([^.]+)" }, "pd")}\.([^.]+\.svc(?:\.[^:]+)?):${PORTS.pd}$`,
+);
+const ITS_STORES = `${serviceName({ name: "$1" }, "store")}.$2:${PORTS.store}`;
 
 /** Addresses to try, and the cluster that must answer there; 0: the client's, or any. */
 export interface StoreHint {
@@ -22,7 +26,7 @@ const NO_HINT: StoreHint = { clusterId: 0, addresses: [] };
 /** The stores' Service that belongs to a PD on Kubernetes. It has no address for any other PD. */
 export function serviceHint(pd: readonly string[]): StoreHint {
   const there = pd.filter((address) => PD_ON_KUBERNETES.test(address));
-  return { clusterId: 0, addresses: there.map((address) => address.replace(PD_ON_KUBERNETES, "$1-stores.$2:7410")) };
+  return { clusterId: 0, addresses: there.map((address) => address.replace(PD_ON_KUBERNETES, ITS_STORES)) };
 }
 
 /**

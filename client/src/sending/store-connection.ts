@@ -18,6 +18,7 @@ import {
 } from "@rhea/common";
 import {
   KvMethods,
+  PROTOCOL_VERSION,
   type KvOperationInit,
   type KvRequestsInit,
   type KvResponses,
@@ -31,8 +32,6 @@ import type { AttemptConnection, Operation } from "./operation.js";
 import { RoundTrip } from "./round-trip.js";
 import type { BatchedConnection, SendBatcher } from "./send-batcher.js";
 
-/** The protocol that this client supports on the stream. */
-const PROTOCOL_VERSION = 1;
 /** Reconnect backoff, doubling up to the maximum: a dial costs as much as many operations. */
 const BACKOFF = { firstMs: 25, maxMs: 200 };
 /** How long an unresponsive store is avoided: longer than the election that replaces it as leader. */

@@ -4,7 +4,7 @@
  */
 import { InvariantError, RheaError, TransientMap, Semaphore, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
-import { CODE } from "../status.js";
+import { ERRORS } from "../status.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
 import type { KeyspaceUsage } from "./memory-account.js";
@@ -47,8 +47,7 @@ type State =
   | "destroyed";
 
 const PING = { alive: Buffer.from("alive?  "), draining: Buffer.from("goodbye?") } as const;
-/** Must equal `ERRORS.tooManyRequests`, because etcd's clients recognize errors by their text. */
-const TOO_MANY: Status = { code: CODE.resourceExhausted, message: "etcdserver: too many requests" };
+const TOO_MANY: Status = { code: ERRORS.tooManyRequests.code, message: ERRORS.tooManyRequests.message };
 const STALLED_SECONDS = (PER_CONNECTION.stalledTicks * TICK_MS) / 1_000;
 
 const memoryOf = ({ path, token }: Stream): number => PER_CALL.overheadBytes + path.length + token.length;

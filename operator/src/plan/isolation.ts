@@ -1,28 +1,18 @@
-/**
- * The planner's copy of PD's isolation rule: no two voters of a region may share a failure domain at
- * `regions.isolationLevel`.
- */
-import { labelNames } from "@rhea/proto";
+/** Plans within PD's rule that no two voters of a region share a failure domain at `regions.isolationLevel`. */
+import { isSameDomain, labelNames } from "@rhea/proto";
 import { EMPTY_PLAN, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { PdConfig, PdStore } from "./observed.js";
 
 /**
  * Whether the rule allows a voter on `store`, given voters on `others`. PD enforces it; this only avoids requests that
- * PD would reject. A store without the level's label is never allowed. Equal values count as different domains if a
- * wider label differs, such as rack 1 in two zones.
+ * PD would reject. A store without the level's label is never allowed.
  */
 export function isIsolated(store: PdStore, others: readonly PdStore[], config: PdConfig): boolean {
   const { isolationLevel: level = "", locationLabels = "" } = config;
   if (level === "") return true;
   const labels = labelNames(locationLabels);
-  const differsIn = (other: PdStore, label: string) => {
-    const [value, otherValue] = [store.labels[label], other.labels[label]];
-    return value !== undefined && otherValue !== undefined && value !== otherValue;
-  };
-  const wider = labels.slice(0, labels.indexOf(level));
-  const isInOtherDomain = (other: PdStore) =>
-    other.labels[level] !== store.labels[level] || wider.some((label) => differsIn(other, label));
+  const isInOtherDomain = (other: PdStore) => !isSameDomain(store.labels, other.labels, labels, level);
   return store.labels[level] !== undefined && others.every(isInOtherDomain);
 }
 

@@ -1,3 +1,4 @@
+import { PD_LOST_DATA } from "@rhea/common/kubernetes";
 import type { PdMemberStatus, PlannedAction, RheaClusterStatus, StoreStatus } from "../api/index.js";
 import { EMPTY_PLAN, describeStep, type PlanPart } from "./action.js";
 import type { Scaling } from "./autoscale.js";
@@ -174,11 +175,10 @@ function countsWithoutPd({ observed, stores }: Context, wanted: number): string 
     : `${pd}; ${stores.filter(passesReadiness).length} of ${total} store pods are ready`;
 }
 
-/** `kubectl rhea recover` looks for "has lost its data" in this message to learn that an empty PD has started. */
 function pdMessage({ observed, pds }: Context): string {
   if (observed.host === undefined && !pds.some(({ record }) => record.process.kind === "running"))
     return "it is not running";
-  if (observed.view?.recordsLost !== undefined) return "it has lost its data: see Blocked";
+  if (observed.view?.recordsLost !== undefined) return `${PD_LOST_DATA}: see Blocked`;
   return observed.view === undefined ? "it has not responded yet" : "it has stopped responding";
 }
 

@@ -2,11 +2,13 @@
  * The names, labels and annotations of a cluster's Kubernetes objects. Users rely on them: see
  * docs/internals/operator.md.
  */
-import { RAFT_PORT_OFFSET } from "@rhea/common";
+import { CLUSTER_LABEL, COMPONENT_LABEL, PORTS, serviceName } from "@rhea/common/kubernetes";
 import { createHash } from "node:crypto";
 import { API_VERSION, KIND, type MetadataSpec } from "../api/index.js";
 import type { KubeObject, ObjectMeta } from "../kube/index.js";
 import { withUserMetadata } from "./user-metadata.js";
+
+export * from "@rhea/common/kubernetes";
 
 /** What every object of a cluster is derived from. */
 export interface ClusterIdentity {
@@ -32,29 +34,13 @@ export type Component = "store" | "pd";
 /** Every kind of pod, as in the component label. */
 export type Workload = Component | "backup" | "gateway";
 
-/** Ports in pods and of services. The client (store-hints.ts) hard-codes `pd` and `store`. */
-export const PORTS = {
-  pd: 7400,
-  pdStatus: 7401,
-  store: 7410,
-  storeStatus: 7411,
-  etcd: 2379,
-  gateway: 7480,
-  pdRaft: 7400 + RAFT_PORT_OFFSET,
-  storeRaft: 7410 + RAFT_PORT_OFFSET,
-} as const;
-
 /** The field manager and the value of `app.kubernetes.io/managed-by`. */
 export const MANAGER = "rhea-operator";
 
-/** Label with the cluster's name; with {@link MANAGED_BY} it finds all objects of a cluster. */
-export const CLUSTER_LABEL = "rheakv.io/cluster";
 /** Label with the name of the store or PD member that an object belongs to. */
 export const MEMBER_LABEL = "rheakv.io/store";
 /** Label of every object that the operator manages. */
 export const MANAGED_BY = "app.kubernetes.io/managed-by";
-/** Label that tells stores and PD members apart. */
-export const COMPONENT_LABEL = "app.kubernetes.io/component";
 
 /** Annotation of volume claims: the member has served, so without this volume its data are lost. */
 export const INITIALISED_ANNOTATION = "rheakv.io/initialised";
@@ -86,8 +72,6 @@ export const CLUSTER_KEY_ANNOTATION = "rheakv.io/cluster-place";
  * are copies of, with commas between.
  */
 const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
-/** On a RheaCluster: another value asks for a restart of every pod, one by one (`kubectl rhea restart`). */
-export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
 /**
  * Annotation of PD's pods: `initialState`, what an empty volume means. The container reads it at each start, so it can
  * change while the pod lives.
@@ -139,14 +123,6 @@ export function ordinalOf(cluster: Named, component: Component, name: string): n
   return /^(0|[1-9][0-9]{0,8})$/.test(digits) ? Number(digits) : undefined;
 }
 
-/**
- * Returns the name of the headless service that gives pods their names in DNS. For PD of a guest it is the host's.
- * While PD is down, clients derive the stores' Service from PD's by these suffixes (client/src/routing/store-hints.ts).
- */
-export function serviceName(cluster: Named, component: Component): string {
-  return component === "pd" ? `${cluster.pdCluster ?? cluster.name}-pd` : `${cluster.name}-stores`;
-}
-
 /** Returns the name of the service at which keyspaces are served. */
 export function etcdServiceName(cluster: Named): string {
   return `${cluster.name}-etcd`;
@@ -176,25 +152,9 @@ export function tokenAudience({ namespace, name }: NamespacedName): string {
   return `rheakv.io/${namespace}/${name}`;
 }
 
-/**
- * Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. The reconciler
- * parses the volume and the member back out of this name (claim-size.ts, records.ts).
- */
-export function claimName(member: string, volume: "data" | "log"): string {
-  return `${volume}-${member}`;
-}
-
 /** Returns the name of a member's certificate. */
 export function tlsSecretName(member: string): string {
   return `${member}-tls`;
-}
-
-/**
- * Returns the name of the Secret that applications mount, with the CA, a certificate, its key and the addresses. The
- * certificate is the administrator's, and bears the Secret's name, by which it is revoked.
- */
-export function clientSecretName(cluster: Named): string {
-  return `${cluster.name}-client`;
 }
 
 /**

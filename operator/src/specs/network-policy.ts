@@ -37,7 +37,6 @@ export function buildNetworkPolicy(
   const clientPorts = [tcp(PORTS.pd), tcp(PORTS.store)];
   const ownPorts = [...clientPorts, tcp(PORTS.pdRaft), tcp(PORTS.storeRaft)];
   const ownPods = { podSelector: { matchLabels: selectorOf(cluster) } };
-  // Must match the label that the chart gives the operator's pods.
   const operator = {
     namespaceSelector: {},
     podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } },

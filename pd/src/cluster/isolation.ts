@@ -1,8 +1,8 @@
 /**
  * Failure domains, and the hard rule that no two voters of a region share one at the isolation level
- * (docs/internals/pd.md). Pure. operator/src/plan/isolation.ts has a copy of the rule, which must agree with this one.
+ * (docs/internals/pd.md). Pure.
  */
-import { labelNames } from "@rhea/proto";
+import { isSameDomain, labelNames } from "@rhea/proto";
 import type { ClusterView } from "./cluster.js";
 import { isVoter, votersOf, type RegionDescriptor } from "./region.js";
 import type { ClusterSettings } from "./settings.js";
@@ -17,15 +17,8 @@ export function locationLabelsOf(settings: ClusterSettings): readonly string[] {
   return labels;
 }
 
-/** Whether two stores have the same value at the isolation level, and no wider label tells them apart. */
-function shareDomain(one: StoreView, other: StoreView, settings: ClusterSettings): boolean {
-  for (const label of locationLabelsOf(settings)) {
-    const [value, otherValue] = [one.labels[label], other.labels[label]];
-    if (label === settings.isolationLevel) return value !== undefined && value === otherValue;
-    if (value !== undefined && otherValue !== undefined && value !== otherValue) return false;
-  }
-  return false;
-}
+const shareDomain = (one: StoreView, other: StoreView, settings: ClusterSettings): boolean =>
+  isSameDomain(one.labels, other.labels, locationLabelsOf(settings), settings.isolationLevel);
 
 /**
  * Finds a store in the same failure domain as `store` that has another voter of the region. Leaving voters are ignored.

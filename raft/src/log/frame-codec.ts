@@ -19,7 +19,7 @@ export const MAX_FRAME_BYTES = 1024 * 1024;
 /** Version of frames and segment headers. */
 export const FORMAT_VERSION = 1;
 
-/** `mayHoldFrames` in recovery.ts repeats this text, the header's length and the salt's offset. */
+const SALT_OFFSET = 28;
 const MAGIC = Buffer.from("RHFR", "latin1");
 const LIST_ITEM_BYTES = 12;
 const LIST_TAIL_BYTES = 20;
@@ -90,7 +90,7 @@ export function setFrameHeader(
   out.setU64(8, header.sequence);
   out.setU64(16, header.durable);
   out.setU32(24, header.offset);
-  out.setU32(28, salt);
+  out.setU32(SALT_OFFSET, salt);
   out.setU32(32, recordBytes);
   out.setU32(36, header.listBytes);
   out.setU32(40, crc32(out.slice(FRAME_HEADER_BYTES), salt));
@@ -109,7 +109,8 @@ export function readFrameHeader(
   if (MAGIC.compare(bytes, 0, 4) !== 0 || crc32(bytes.subarray(0, 44)) !== view.getUint32(offset + 44, true)) {
     return undefined;
   }
-  if (view.getUint32(offset + 24, true) !== offset || view.getUint32(offset + 28, true) !== salt) return undefined;
+  if (view.getUint32(offset + 24, true) !== offset || view.getUint32(offset + SALT_OFFSET, true) !== salt)
+    return undefined;
   return {
     version: view.getUint16(offset + 4, true),
     sequence: getU64(view, offset + 8),
@@ -137,6 +138,14 @@ export function findFrameHeaders(segment: Buffer, from: number, salt: number): F
     if (header !== undefined) found.push(header);
   }
   return found;
+}
+
+/** An unreadable segment header hides the CRC salt, so accept any frame header that is valid under its own salt. */
+export function mayHoldFrames(segment: Buffer, from: number): boolean {
+  const last = segment.length - FRAME_HEADER_BYTES;
+  for (let at = segment.indexOf(MAGIC, from); at >= 0 && at <= last; at = segment.indexOf(MAGIC, at + 1))
+    if (readFrameHeader(segment, viewOf(segment), at, segment.readUInt32LE(at + SALT_OFFSET))) return true;
+  return false;
 }
 
 /** Reads the group list of `frame` from either copy; undefined when both are damaged. */

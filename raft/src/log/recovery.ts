@@ -17,7 +17,7 @@
  */
 import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
 import { markPath, readMark, type Mark, type MarkResult } from "./durable-mark.js";
-import { findFrameHeaders } from "./frame-codec.js";
+import { mayHoldFrames } from "./frame-codec.js";
 import { refuseLog } from "./damage.js";
 import type { GroupTable } from "./group-records.js";
 import { Replay } from "./replay.js";
@@ -234,17 +234,7 @@ function unreadableFile(path: string, cause: unknown): RheaError {
 /** Whether a bad header is all that the file holds: nothing was ever written behind it. */
 function isHeaderOnly({ reading, bytes }: LoadedSegment): boolean {
   if (reading.state === "badTable") return bytes.length <= reading.bytes;
-  return !mayHoldFrames(bytes);
-}
-
-/** An unreadable segment header hides the CRC salt, so accept any frame header that is valid under its own salt. */
-function mayHoldFrames(bytes: Buffer): boolean {
-  for (let at = bytes.indexOf("RHFR", 0, "latin1"); at >= 0; at = bytes.indexOf("RHFR", at + 1, "latin1")) {
-    if (at + 32 > bytes.length) return false;
-    if (at >= HEADER_BYTES && findFrameHeaders(bytes.subarray(0, at + 48), at, bytes.readUInt32LE(at + 28)).length > 0)
-      return true;
-  }
-  return false;
+  return !mayHoldFrames(bytes, HEADER_BYTES);
 }
 
 async function quarantine(

@@ -5,13 +5,14 @@
  */
 import type { RangeState } from "@rhea/backup";
 import { isInRange, type KeyRange } from "@rhea/common";
+import { rowPrefixes } from "@rhea/proto";
 import type { RunningStore } from "@rhea/store";
 import type { SimStore } from "../world/sim-store.js";
 
 type Region = NonNullable<ReturnType<RunningStore["engine"]["internal"]>>;
 
 /** The engine's key prefixes for values, keyspace rows and sequences. */
-export const NAMESPACES = ["d", "e", "s"];
+export const NAMESPACES: readonly string[] = rowPrefixes("restored");
 /** A restore point's time is rounded to whole milliseconds, so any state within this distance may match it. */
 export const ROUNDING_MS = 0.5;
 

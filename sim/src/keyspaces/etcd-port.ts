@@ -9,8 +9,7 @@ import type { Incarnation } from "../world/sim-process.js";
 /** The gRPC status codes that the simulated clients distinguish. */
 export const CODE = { ok: 0, deadline: 4, notFound: 5, outOfRange: 11, unavailable: 14 } as const;
 
-/** `watchers.ts` matches this text to tell a disconnect from a watch that the store ended wrongly. */
-const LOST: Status = { code: CODE.unavailable, message: "the connection is lost" };
+export const LOST: Status = { code: CODE.unavailable, message: "the connection is lost" };
 const LATENCY_MS = 0.2;
 /** gRPC precedes each message with a flag byte and a 32-bit length. */
 const PREFIX_BYTES = 5;

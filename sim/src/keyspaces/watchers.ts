@@ -10,7 +10,7 @@ import { randomKeys } from "./etcd-clients.js";
 import { randomPort, type KeyspaceCluster } from "./keyspace-cluster.js";
 import type { KeyspaceHistory, IncarnationHistory } from "./history.js";
 import { ALL_KEYS, type Keys } from "./model.js";
-import { CODE, type ClientCall, type SimEtcdPort } from "./etcd-port.js";
+import { CODE, LOST, type ClientCall, type SimEtcdPort } from "./etcd-port.js";
 import { keysOf, kvOf } from "./wire.js";
 
 const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
@@ -18,7 +18,7 @@ const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
  * Legitimate reasons for a stream to end: its client disconnected, or read too slowly. The texts come from
  * `etcd-port.ts` and `etcd/src/status.ts`.
  */
-const EXPECTED_ERRORS = /the connection is lost|compaction has overtaken/;
+const EXPECTED_ERRORS = new RegExp(`${LOST.message}|compaction has overtaken`);
 
 /** It starts when constructed. */
 export class Watcher {

@@ -8,19 +8,18 @@ import { createClient, type RheaClient } from "@rhea/client";
 import type { SimContext } from "../world/context.js";
 import { processEnvironment } from "../world/process-environment.js";
 
+const OPENING = 20;
 /** Each account lists the moves that have changed it, so one that is lost, halved or doubled shows. */
 export const LEDGER = `export const name = "move", version = 1;
 export function run(keys, args) {
   const { id, amount } = JSON.parse(args);
-  const accounts = keys.map((key) => JSON.parse(key.get() ?? '{"balance":20,"moves":[]}'));
+  const accounts = keys.map((key) => JSON.parse(key.get() ?? '{"balance":${OPENING},"moves":[]}'));
   accounts.forEach(({ balance, moves }, i) => {
     keys[i].put(JSON.stringify({ balance: balance + (i === 0 ? -amount : amount), moves: [...moves, id] }));
   });
   if (accounts[0].balance < amount) throw new Error("too little");
   return String(accounts[0].moves.length);
 }`;
-/** Must equal the default balance in `LEDGER`. */
-const OPENING = 20;
 /** Regions split only at keys such as `k03`, so the accounts of one bank always share a region. */
 const BANKS = ["k03", "k09", "k15", "k21"];
 const ACCOUNTS = ["/a", "/b", "/c"];

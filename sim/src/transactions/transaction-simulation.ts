@@ -13,6 +13,7 @@ import {
   VERSION_COMMANDS,
   type TransactionWorkload,
 } from "@rhea/history";
+import { ROW_KINDS, rowPrefixes } from "@rhea/proto";
 import { compileProcedures } from "@rhea/store";
 import { Agents } from "../backups/agents.js";
 import { CutFaults } from "../backups/cut-faults.js";
@@ -36,8 +37,6 @@ const SHORT_CHAOS_MS = { short: 1_000, ranges: 500 };
 const BACKUP_INTERVAL_MS = 900;
 /** The workload continues after the faults until this many more transactions have committed across regions. */
 const COMMITS_AFTER_HEALING = 5;
-/** Engine key prefixes (docs/internals/formats.md). */
-const NAMESPACE = { values: "d", intents: "t", records: "x" };
 const FAULTS = { ...STORE_FAULTS, restartAll };
 const CLUSTER_FAULTS = [
   "crash",
@@ -187,7 +186,7 @@ async function findLeftovers(cluster: SmallCluster): Promise<string> {
       const region = engine?.internal(regionId);
       if (region === undefined || !peers.some((peer) => peer.storeId === storeId)) continue;
       if (!region.intents.isEmpty) return `region ${regionId} on ${node} has intents or records`;
-      for (const prefix of [NAMESPACE.intents, NAMESPACE.records]) {
+      for (const prefix of rowPrefixes("resolved")) {
         const rows = region.context.overlay.iterate({ start: prefix + start, end: prefix + (end || "\xff") });
         const [row] = await rows.next(1);
         await rows.close();
@@ -208,7 +207,7 @@ async function checkBackups(
     if (!isComplete) continue;
     const folded = await materializePoint(repository, await resolvePoint(repository, { id, covering: [] }));
     const rows = new Map<string, string>();
-    for await (const batch of folded.rows(NAMESPACE.values))
+    for await (const batch of folded.rows(ROW_KINDS.values.prefix))
       for (const { key, value } of batch) rows.set(key, value.toString());
     await folded.close();
     const anomaly = workload.checkSnapshot(rows);

@@ -1,12 +1,6 @@
-/** Checks shared by all RPC services of a store: protocol version and cluster id. */
+/** The check of the cluster id that all RPC services of a store share. */
 import { RheaError } from "@rhea/common";
 import type { StoreEngineOptions } from "./api.js";
-
-/**
- * The version of the client stream protocol. The client has its own copy (`store-connection.ts`), and a store refuses
- * any other version, so raising it locks out all existing clients.
- */
-export const PROTOCOL_VERSION = 1;
 
 /**
  * Returns an error if the client names another cluster. ID 0 is accepted: such a client learns the ID from the

@@ -11,7 +11,15 @@ import {
   type Closers,
   type Disk,
 } from "@rhea/common";
-import { FEATURE_LEVEL, PdMethods, ROLES_LEVEL, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
+import {
+  FEATURE_LEVEL,
+  OPENING_PHASES,
+  PdMethods,
+  ROLES_LEVEL,
+  Store,
+  type ClusterConfig,
+  type StoreInit,
+} from "@rhea/proto";
 import {
   bootNonceAfter,
   claimIdentity,
@@ -70,10 +78,7 @@ export interface StoreDependencies {
   readonly statusAddress: string;
   /** The level that the cluster wants logged, "" for the process's own. */
   readonly onLogLevel?: (level: string) => void;
-  /**
-   * Called with the startup phase, for the status pages. The local operator matches these texts to recognize a store
-   * that is still starting (`starting-stores.ts`).
-   */
+  /** Called with the startup phase, for the status pages. */
   readonly onPhase?: (phase: string) => void;
   /** The process must stop with this error's exit code, at once. */
   readonly onFatal: (error: RheaError) => void;
@@ -136,7 +141,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
   if (fakePd === undefined && config.pd.length === 0)
     throw new RheaError("INVALID_CONFIG", "neither pd (addresses of PD's members) nor fakePd (a file) is configured");
   const replaces = await prepareDirectories(config, directories);
-  onPhase?.("opening its data");
+  onPhase?.(OPENING_PHASES.open);
   const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
   const pd = fakePd === undefined ? new PdChannel({ ...env, addresses: config.pd }) : undefined;
   return withClosers(async (closers) => {
@@ -149,7 +154,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const caches = await loadCaches(dependencies, dataDirectory);
     closers.add(() => caches.addresses.flush());
     let client: PdClient | undefined = undefined;
-    onPhase?.("recovering its log");
+    onPhase?.(OPENING_PHASES.recover);
     const marker = dependencies.onRestart && (await readMarker(directories));
     const engine = await openEngine({
       ...engineOptions(config, dependencies, claimed, caches),
@@ -345,7 +350,7 @@ function engineOptions(
     storeName: (storeId) => addresses.nameOf(storeId),
     knownStores: () => addresses.all(),
     permissionsOf: (user) => users.permissionsOf(user),
-    onRecovering: (segment, segments) => onPhase?.(`recovering its log, segment ${segment} of ${segments}`),
+    onRecovering: (segment, segments) => onPhase?.(`${OPENING_PHASES.recover}, segment ${segment} of ${segments}`),
   };
 }
 

@@ -3,8 +3,7 @@
  * not count twice in the quorum that justifies deleting data.
  */
 import { RheaError, type RpcChannel, type Scheduler } from "@rhea/common";
-import { KvMethods } from "@rhea/proto";
-import { PROTOCOL_VERSION } from "../base/protocol.js";
+import { KvMethods, PROTOCOL_VERSION } from "@rhea/proto";
 
 /**
  * Sends a client hello, to which every version responds with its store id. Rejects with the stream's error or

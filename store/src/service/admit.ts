@@ -4,6 +4,7 @@ import {
   Command,
   CommandKind,
   LIMITS,
+  PROTOCOL_VERSION,
   TooManyFields,
   decodeCommand,
   type ClientHello,
@@ -11,7 +12,7 @@ import {
   type StoreHelloInit,
 } from "@rhea/proto";
 import type { StoreEngineOptions, Permissions } from "../base/api.js";
-import { clusterMismatch, PROTOCOL_VERSION } from "../base/protocol.js";
+import { clusterMismatch } from "../base/protocol.js";
 import { ruleOf } from "../region/commands/table.js";
 import { mayRead, mayWrite } from "./grants.js";
 

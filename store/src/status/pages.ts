@@ -39,7 +39,6 @@ export function createPages(
     "/livez": async () => ({ status: 200, body: "ok\n" }),
     "/readyz": async (query) => {
       const running = store();
-      // The local operator parses this text (`starting-stores.ts`).
       if (running === undefined) return { status: 503, body: `starting: ${phase()}\n` };
       const checks = readiness(running);
       const isReady = checks.every(({ isOk }) => isOk);

@@ -1,12 +1,13 @@
 /** Checks on a local cluster's data directory before the operator starts on it. */
 import { accessSync, constants, existsSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Layout } from "./layout.js";
 
 /** Throws if there is data but no state file: the operator would reuse names and orphan the existing stores. */
-export function refuseLostState({ root, stateFile }: Layout): void {
-  const left = ["pd", "stores"].filter((name) => existsSync(join(root, name)));
+export function refuseLostState(layout: Layout): void {
+  const { root, stateFile } = layout;
+  const left = [layout.pdDir(""), layout.storeDir("")].filter(existsSync).map((path) => basename(path));
   if (left.length === 0) return;
   throw new RheaError(
     "CORRUPTION",

@@ -3,8 +3,7 @@ import { CHECKOUT_COMMANDS, type CommandNames } from "./command-names.js";
 
 /**
  * The paths in a local cluster's data directory. The operator's files are outside the stores' directories. Existing
- * data directories depend on these names. data-dir.ts, orphaned-directories.ts, relocation.ts, state-file.ts and
- * `rheactl` also hard-code some of them.
+ * data directories depend on these names.
  */
 export interface Layout {
   readonly root: string;

@@ -16,8 +16,8 @@ export interface AdoptedDirectories {
  * the plan.
  */
 export function adoptOrphanedDirectories(layout: Layout, state: OperatorState): AdoptedDirectories {
-  const pds = find(layout, join(layout.root, "pd"), `${state.name}-pd-`, state.pds);
-  const stores = find(layout, join(layout.root, "stores"), `${state.name}-store-`, state.stores);
+  const pds = find(layout, layout.pdDir(""), `${state.name}-pd-`, state.pds);
+  const stores = find(layout, layout.storeDir(""), `${state.name}-store-`, state.stores);
   const names = [...pds, ...stores].map(({ name }) => name);
   if (names.length === 0) return { state, names };
   return {
@@ -54,5 +54,5 @@ function portsOf(layout: Layout, name: string): Pick<PdEntry, "port" | "statusPo
     // The config file is lost too.
   }
   const port = (key: string): number => Number(new RegExp(`^${key}: .*:(\\d+)"?$`, "m").exec(text)?.[1] ?? 0);
-  return { port: port("address"), statusPort: port("statusAddress"), etcdPort: port("etcd:\n +address") };
+  return { port: port("address"), statusPort: port("statusAddress"), etcdPort: port("etcd:(?:\n .*)*?\n +address") };
 }

@@ -77,7 +77,6 @@ export function storeConfig(
   const { etcdPort = 0 } = entry;
   return asYaml({
     ...settingsOf(layout, state, entry),
-    // Must be the first `etcd` key, where orphaned-directories.ts looks for it.
     "etcd.address": etcdPort === 0 ? undefined : localAddress(etcdPort),
     [PORTS_KEY]: routeSettings(desired.etcd, PORTS_PER_STORE * entry.ordinal)[PORTS_KEY],
     clusterName: state.name,

@@ -1,12 +1,12 @@
 /** Tells a store that is slow to start from one that hangs, as the readiness and liveness probes do on Kubernetes. */
 import { nodeClock } from "@rhea/common/env-node";
+import { OPENING_PHASES } from "@rhea/proto";
 import { START_GRACE_MS, type PdView, type ProcessState } from "../../plan/index.js";
 import { localAddress } from "./ports.js";
 import type { StoreEntry } from "./state-file.js";
 
 const TIMEOUT_MS = 800;
-/** Must match the startup phases that a store's /readyz reports, such as "starting: recovering its log". */
-const OPENING_DATA = /^starting: \w+ its (?:data|log)/;
+const OPENING_DATA = new RegExp(Object.values(OPENING_PHASES).join("|"));
 
 /**
  * Marks a store as not ready if PD has long waited for its first heartbeat, and the store is opening its data. The

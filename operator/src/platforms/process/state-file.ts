@@ -1,5 +1,6 @@
 /** Reads and writes state.json, in which the local operator records its members, their ports and the spec. */
 import { mkdirSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { DataRef } from "@rhea/resources/data";
@@ -175,5 +176,10 @@ function corrupt({ stateFile: file, root, commands }: Layout, what: string, caus
  */
 export async function writeState(layout: Layout, state: OperatorState): Promise<void> {
   mkdirSync(layout.operatorDir, { recursive: true });
-  await replaceFile(nodeDisk, layout.operatorDir, "state.json", Buffer.from(JSON.stringify(state, undefined, 2)));
+  await replaceFile(
+    nodeDisk,
+    layout.operatorDir,
+    basename(layout.stateFile),
+    Buffer.from(JSON.stringify(state, undefined, 2)),
+  );
 }

@@ -2,7 +2,16 @@
  * The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1, type KeyRange } from "@rhea/common";
-import { CommandKind, LIMITS, TRANSACTION_LIMITS, TxnOp, TxnResult, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
+import {
+  CommandKind,
+  LIMITS,
+  TRANSACTION_LIMITS,
+  TxnOp,
+  TxnResult,
+  UNKNOWN_TXN_OPS,
+  VERSIONS_LEVEL,
+  toBytes,
+} from "@rhea/proto";
 import { RANGE_CHECKS_LEVEL, RangeDigest, highestKeyOf, isRangeCheck } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
 import { DATA, LOCKS } from "../../format/keys.js";
@@ -100,11 +109,10 @@ export function checkTransaction(command: Command): void {
     const { key, value, expect, ops, remove, ttlMs, revision } = entry;
     checkKey(key);
     checkValue(value, "atomic");
-    // Clients match this message to recognize a store that lacks a newer operation (`transaction-command.ts`).
     if (ops === 0 || (ops & ~(READS | WRITES)) !== 0 || hasSeveralBits(ops & WRITES) || hasSeveralBits(ops & CHECKS))
       throw new RheaError(
         "INVALID_ARGUMENT",
-        `atomic: ops ${ops} is not a set of TxnOp with at most one check and one write`,
+        `atomic: ops ${ops} ${UNKNOWN_TXN_OPS} with at most one check and one write`,
       );
     if (isLockCheck(entry) && ops !== TxnOp.TXN_CHECK_LOCK)
       throw new RheaError("INVALID_ARGUMENT", `atomic: ops ${ops} combines a lock check with another operation`);

@@ -1,0 +1,47 @@
+/** The names in Kubernetes that the operator gives, and that clients and `kubectl rhea` rely on. */
+import { RAFT_PORT_OFFSET } from "./member-ports.js";
+
+type Named = { readonly name: string; readonly pdCluster?: string };
+
+/** Ports in pods and of services. */
+export const PORTS = {
+  pd: 7400,
+  pdStatus: 7401,
+  store: 7410,
+  storeStatus: 7411,
+  etcd: 2379,
+  gateway: 7480,
+  pdRaft: 7400 + RAFT_PORT_OFFSET,
+  storeRaft: 7410 + RAFT_PORT_OFFSET,
+} as const;
+
+/** Label with the cluster's name. */
+export const CLUSTER_LABEL = "rheakv.io/cluster";
+/** Label that tells stores and PD members apart. */
+export const COMPONENT_LABEL = "app.kubernetes.io/component";
+
+/** On a RheaCluster: another value asks for a restart of every pod, one by one (`kubectl rhea restart`). */
+export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
+/** `status.pd.message` once an empty PD has started. Plugins of every release wait for this text. */
+export const PD_LOST_DATA = "it has lost its data";
+
+/** Returns the name of the headless service that gives pods their names in DNS. For PD of a guest it is the host's. */
+export function serviceName(cluster: Named, component: "store" | "pd"): string {
+  return component === "pd" ? `${cluster.pdCluster ?? cluster.name}-pd` : `${cluster.name}-stores`;
+}
+
+/**
+ * Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. The reconciler
+ * parses the volume and the member back out of this name (claim-size.ts, records.ts).
+ */
+export function claimName(member: string, volume: "data" | "log"): string {
+  return `${volume}-${member}`;
+}
+
+/**
+ * Returns the name of the Secret that applications mount, with the CA, a certificate, its key and the addresses. The
+ * certificate is the administrator's, and bears the Secret's name, by which it is revoked.
+ */
+export function clientSecretName(cluster: Named): string {
+  return `${cluster.name}-client`;
+}

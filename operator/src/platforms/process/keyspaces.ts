@@ -66,6 +66,8 @@ export class LocalKeyspaces {
     const { commands, root } = this.#layout;
     const names = documents.map(keyspaceNameOf);
     const before = this.#platform.state.keyspaces ?? [];
+    const restoring = documents.filter(({ spec }) => spec.restoreFrom !== undefined).map(keyspaceNameOf);
+    for (const name of before) if (!restoring.includes(name)) await this.#jobs.stop(`restore.${name}`);
     for (const name of before.filter((each) => !names.includes(each))) {
       const command = rheactlCommand(commands, "--data-dir", root, "keyspace", "delete", name);
       this.#onEvent(`keyspace ${name} is no longer in the file, and its data is kept. To delete it:\n  ${command}`);

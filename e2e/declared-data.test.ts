@@ -144,6 +144,16 @@ describe("declared data", function () {
     );
   });
 
+  it("an object in a keyspace may be as large as its maxRequestBytes", async () => {
+    const apply = (bytes: number) => {
+      const value = "v".repeat(bytes / 3);
+      return rheactl("apply -f -", [data("wide", { keyspaceName: "open", data: { a: value, b: value, c: value } })]);
+    };
+    for (const bytes of [1_800_000, 3_000_000]) assert.match(await apply(bytes), /^1 .*TooLarge.*maxRequestBytes/);
+    assert.match(await rheactl("keyspace set open --max-request-bytes 4Mi"), /^0/);
+    assert.equal(await apply(3_000_000), "0 RheaData wide: 3 created\n");
+  });
+
   it("rheactl logs in to a keyspace with auth on", async () => {
     await locked.send("UserAdd", { name: "root", password: "secret" });
     await locked.send("UserGrantRole", { user: "root", role: "root" });

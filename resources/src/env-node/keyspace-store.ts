@@ -1,5 +1,6 @@
 /** A keyspace as the store of RheaData objects. Each read and each commit is one etcd Txn. */
 import { RheaError, asBuffer, retry } from "@rhea/common";
+import { KEYSPACE_SETTINGS } from "@rhea/proto";
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -15,28 +16,32 @@ import { EtcdChannel } from "./etcd-channel.js";
 
 /** etcd's error texts for a missing, invalid or outdated token. `EtcdChannel` keeps them in its messages. */
 const NEEDS_LOGIN = /user name is empty|invalid auth token|revision of auth store is old/;
+const TOO_MANY_BYTES = /request is too large|message larger than max/;
 
 /** Connects at the first call. */
 export function connectKeyspaceStore(target: KeyspaceTarget): DataStore {
   const channel = new EtcdChannel(target);
   const txn = async (request: TxnRequestInit) => {
+    const bytes = TxnRequest.encode(request).finish();
     try {
-      const bytes = TxnRequest.encode(request).finish();
       return TxnResponse.decode(await withRetries(channel, target, () => unary(channel, "KV/Txn", bytes)));
     } catch (cause) {
-      if (!RheaError.from(cause).message.includes("too many operations")) throw cause;
-      const size = `it needs ${request.success?.length ?? 0} keys, counting pruned keys and ownership records`;
-      throw new RheaError(
-        "BATCH_TOO_LARGE",
-        `${size}, which exceeds the keyspace's maxTxnOps (128 by default): raise that, or split it into several objects`,
-        { cause },
-      );
+      const { message } = RheaError.from(cause);
+      const tooLarge = (size: string, limit: string) =>
+        new RheaError(
+          "BATCH_TOO_LARGE",
+          `it needs ${size}, counting pruned keys and ownership records, which exceeds the keyspace's ${limit}: raise that, or split it into several objects`,
+          { cause },
+        );
+      if (TOO_MANY_BYTES.test(message)) throw tooLarge(`${bytes.length} bytes`, "maxRequestBytes (1.5 MiB by default)");
+      if (!message.includes("too many operations")) throw cause;
+      throw tooLarge(`${request.success?.length ?? 0} keys`, "maxTxnOps (128 by default)");
     }
   };
   return {
     // A tenant cannot look up maxTxnOps. The keyspace enforces it on the read, which has every key of the commit.
-    // The byte limit is the default of `KEYSPACE_SETTINGS.maxRequestBytes`, whatever this keyspace has set.
-    limits: { keys: Infinity, bytes: 1.5 * 2 ** 20 },
+    // It enforces its maxRequestBytes on the commit.
+    limits: { keys: Infinity, bytes: KEYSPACE_SETTINGS.maxRequestBytes.max },
     async read(keys) {
       const { responses } = await txn({ success: keys.map((key) => ({ requestRange: { key: Buffer.from(key) } })) });
       const values = responses.map(({ responseRange }) => responseRange?.kvs[0]).map((kv) => kv && asBuffer(kv.value));

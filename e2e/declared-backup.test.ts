@@ -65,8 +65,10 @@ describe("a local cluster with backups in its file", () => {
       cluster.until(wanted, WAIT_MS, (status) => status.cluster.conditions.some((each) => each.reason === wanted));
     const keyspace = (name: string, spec: object) => object("RheaKeyspace", name, { clusterName: "demo", ...spec });
 
-    writeFileSync(file, manifests(KEY, {}, keyspace("a", { quota: "3Mi" })));
+    writeFileSync(file, manifests(KEY, { restoreFrom: {} }));
     let cluster = await start();
+    assert.match(JSON.stringify(await reason(cluster, "RestoreFailed")), /to start empty, set restoreFrom.ifExists/);
+    writeFileSync(file, manifests(KEY, {}, keyspace("a", { quota: "3Mi" })));
     client = await open(cluster);
     await client.put("k", "archived");
     const writtenMs = Date.now();

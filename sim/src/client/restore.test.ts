@@ -321,7 +321,10 @@ describe("a restore", function () {
       await assert.rejects(restore(request), /has authentication on now/);
       await deleteKeyspace("a");
       await backup();
-      await assert.rejects(restore(REPLACE_A), new RegExp(`last existed at ${last.time} .--id ${last.id}`));
+      await assert.rejects(restore(REPLACE_A), {
+        message: new RegExp(`last existed at ${last.time} .--id ${last.id}`),
+        details: { lastPointTime: last.time },
+      });
       await assert.rejects(restore(request), /had authentication on when it last served/);
       await restore({ ...request, allowAuthOff: true });
       assert.ok((await kv.admin.keyspaces.describe("a"))!.revision > 1e13);

@@ -110,7 +110,7 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
   // An upgrade reissues certificates first, so a new process can require roles before it learns the feature level.
   const startsWithRoles = !services.hadData && config["tls.certFile"] !== undefined;
   const hasKey = config.clusterKeyFile !== undefined && config["tls.certFile"] === undefined;
-  const requiresKey = services.isWithoutPd === true && hasKey && config.insecure !== true;
+  const requiresKey = (services.isWithoutPd === true || !services.hadData) && hasKey && config.insecure !== true;
   const rules = {
     requiresRoles: () => (startsWithRoles || requiresKey || hasRolesLevel()) && config["tls.allowWithoutRole"] !== true,
     isUpgraded: services.hadData && !requiresKey && !hasRolesLevel(),

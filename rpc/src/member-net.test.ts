@@ -33,14 +33,17 @@ describe("a member without TLS", () => {
     writeFileSync(clusterKeyFile, text.repeat(8));
     return { clusterKeyFile };
   };
-  const serve = async (level: number) => {
-    ports = await openMemberPorts(CONFIG, {
-      net: netOf(key("ours")),
-      logger: silentLogger,
-      hadData: false,
-      hasRolesLevel: () => level >= 3,
-      addTo: (server) => server.unary(Vote, (_, { caller }) => Promise.resolve(caller?.role ?? "anybody")),
-    });
+  const serve = async (level: number, hadData = true) => {
+    ports = await openMemberPorts(
+      { ...CONFIG, ...key("ours") },
+      {
+        net: netOf(key("ours")),
+        logger: silentLogger,
+        hadData,
+        hasRolesLevel: () => level >= 3,
+        addTo: (server) => server.unary(Vote, (_, { caller }) => Promise.resolve(caller?.role ?? "anybody")),
+      },
+    );
     return ports.advertised;
   };
   const vote = (net: Net, address: string, request = "") => {
@@ -77,6 +80,12 @@ describe("a member without TLS", () => {
 
   it("takes raft on the clients' port and without a key while stores of the level before may run", async () => {
     assert.equal(await vote(grpcNet(), (await serve(2)).address), "anybody");
+  });
+
+  it("requires the key at its first start, before it knows the feature level", async () => {
+    const { address, raftAddress } = await serve(1, false);
+    for (const each of [address, raftAddress]) assert.equal(await vote(grpcNet(), each), "PERMISSION_DENIED");
+    assert.equal(await vote(netOf(key("ours")), raftAddress), "store");
   });
 
   it("refuses a message that is too long for its method", async () => {

@@ -161,7 +161,8 @@ function configOf(plan: NodePlan, { dataDir, logDir }: Folders, name: string): S
   const cache = { "leveldb.cacheBytes": 32 << 20 };
   const config = { ...defaults, ...cache, ...changelog, address, engine, logDir };
   if (plan.kind === "fixed") return { ...config, clusterId: plan.fakePd.clusterId };
-  // With a certificate, a new store requires roles even before PD has told it the feature level.
+  // With a certificate or key, a new store requires roles even before PD has told it the feature level.
+  if (security.kind === "key") return { ...config, ...plan.store, clusterKeyFile: security.file };
   return { ...config, ...plan.store, "tls.certFile": security.kind === "tls" ? security.store.certFile : undefined };
 }
 

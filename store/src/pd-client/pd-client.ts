@@ -117,7 +117,7 @@ export class PdClient {
     return this.#hasJoined;
   }
 
-  /** Joins and keeps reporting until closed. Resolves when PD has accepted the store for the first time. */
+  /** Joins and keeps reporting until closed. Resolves when PD first accepts the store, or rejects its disk as stale. */
   start(): Promise<void> {
     return new Promise((resolve) => {
       void this.#run(resolve);
@@ -171,6 +171,8 @@ export class PdClient {
         if (!this.#isClosed && !this.#hasJoined) this.#options.onJoinFailed?.(error);
         if (FINAL.has(error.code) && !isUnknownCall(error)) {
           onRefused(error);
+          // The other refusals end the process. This one is handled once the store has started.
+          if (error.code === "STALE_IDENTITY") onJoined();
           return;
         }
         if (!this.#isClosed)

@@ -3447,6 +3447,7 @@ export interface CliRequest {
   withoutCatchUp: boolean;
   catchUpMargin: number;
   catchUpTimeoutMs: number;
+  hasZeroMargin: boolean;
 }
 export interface CliRequestInit {
   readonly groupId?: number | undefined;
@@ -3456,6 +3457,7 @@ export interface CliRequestInit {
   readonly withoutCatchUp?: boolean | undefined;
   readonly catchUpMargin?: number | undefined;
   readonly catchUpTimeoutMs?: number | undefined;
+  readonly hasZeroMargin?: boolean | undefined;
 }
 export declare const CliRequest: MessageCodec<CliRequest, CliRequestInit>;
 export interface CliResponse {

@@ -6451,6 +6451,7 @@ function readCliRequest(r) {
   let $withoutCatchUp = false;
   let $catchUpMargin = 0;
   let $catchUpTimeoutMs = 0;
+  let $hasZeroMargin = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -6461,12 +6462,13 @@ function readCliRequest(r) {
       case 40: $withoutCatchUp = r.bool(); break;
       case 48: $catchUpMargin = r.uint64(); break;
       case 56: $catchUpTimeoutMs = r.uint64(); break;
+      case 64: $hasZeroMargin = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { groupId: $groupId, peer: $peer, peers: $peers, any: $any, withoutCatchUp: $withoutCatchUp, catchUpMargin: $catchUpMargin, catchUpTimeoutMs: $catchUpTimeoutMs };
+  return { groupId: $groupId, peer: $peer, peers: $peers, any: $any, withoutCatchUp: $withoutCatchUp, catchUpMargin: $catchUpMargin, catchUpTimeoutMs: $catchUpTimeoutMs, hasZeroMargin: $hasZeroMargin };
 }
-function writeCliRequest({ groupId: $groupId, peer: $peer, peers: $peers, any: $any, withoutCatchUp: $withoutCatchUp, catchUpMargin: $catchUpMargin, catchUpTimeoutMs: $catchUpTimeoutMs }, w = new Writer()) {
+function writeCliRequest({ groupId: $groupId, peer: $peer, peers: $peers, any: $any, withoutCatchUp: $withoutCatchUp, catchUpMargin: $catchUpMargin, catchUpTimeoutMs: $catchUpTimeoutMs, hasZeroMargin: $hasZeroMargin }, w = new Writer()) {
   if ($groupId != null && $groupId !== 0) w.uint32(8).uint64($groupId);
   if ($peer != null) writeCliPeer($peer, w.uint32(18).fork()).ldelim();
   if ($peers != null) for (let i = 0; i < $peers.length; i++) writeCliPeer($peers[i], w.uint32(26).fork()).ldelim();
@@ -6474,6 +6476,7 @@ function writeCliRequest({ groupId: $groupId, peer: $peer, peers: $peers, any: $
   if ($withoutCatchUp != null && $withoutCatchUp !== false) w.uint32(40).bool($withoutCatchUp);
   if ($catchUpMargin != null && $catchUpMargin !== 0) w.uint32(48).uint64($catchUpMargin);
   if ($catchUpTimeoutMs != null && $catchUpTimeoutMs !== 0) w.uint32(56).uint64($catchUpTimeoutMs);
+  if ($hasZeroMargin != null && $hasZeroMargin !== false) w.uint32(64).bool($hasZeroMargin);
   return w;
 }
 export const CliRequest = { encode: writeCliRequest, decode: (bytes) => readCliRequest(readerOf(bytes)) };

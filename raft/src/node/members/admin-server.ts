@@ -147,10 +147,10 @@ function withAddress(options: CliServiceOptions, error: RheaError): RheaError {
 }
 
 /** Clients send 0 for an option that was not given, so 0 must select the default. */
-function changeOptions({ withoutCatchUp, catchUpMargin, catchUpTimeoutMs }: CliRequest): ChangeOptions {
+function changeOptions({ withoutCatchUp, catchUpMargin, hasZeroMargin, catchUpTimeoutMs }: CliRequest): ChangeOptions {
   return {
     withoutCatchUp,
-    ...(catchUpMargin === 0 ? {} : { catchUpMargin }),
+    ...(catchUpMargin === 0 && !hasZeroMargin ? {} : { catchUpMargin }),
     ...(catchUpTimeoutMs === 0 ? {} : { catchUpTimeoutMs }),
   };
 }

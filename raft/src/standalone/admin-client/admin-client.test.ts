@@ -1,4 +1,5 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { mock } from "node:test";
 import type { RheaError } from "@rhea/common";
 import { CliMethods } from "@rhea/proto";
 import type { PeerInfo } from "../../node/index.js";
@@ -139,6 +140,13 @@ describe("CliService client", () => {
     equal((await failure(cli.getPeers(99, THREE, { timeoutMs: 500 }))).code, "LEADER_NOT_AVAILABLE");
     equal((await failure(cli.getPeers(GROUP, "nonsense"))).code, "INVALID_ARGUMENT");
     equal((await failure(cli.getPeers(GROUP, [{ peerId: 11, storeId: 1, role: "voter" }]))).code, "INVALID_ARGUMENT");
+  });
+
+  it("tells a catchUpMargin of 0 from none", async () => {
+    const addPeer = mock.method((await cluster.elected()).node(), "addPeer");
+    for (const options of [{ catchUpMargin: 0 }, {}]) await run(cli.addPeer(GROUP, THREE, peer(1), options));
+    const margins = addPeer.mock.calls.map((call) => call.arguments[1]?.catchUpMargin);
+    deepEqual(margins, [0, undefined]);
   });
 
   it("resets one peer by force, and refuses where another one is there", async () => {

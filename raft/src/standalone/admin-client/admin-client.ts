@@ -125,9 +125,9 @@ export function createCliService(options: CliServiceOptions): CliService {
   const change =
     <T>(method: CliMethod, toRequest: (named: T) => CliRequestInit): MembersChange<T> =>
     async (groupId, configuration, named, given = {}) => {
-      // On the wire, 0 selects the server's default, so a margin or timeout of 0 cannot be requested.
-      const { withoutCatchUp = false, catchUpMargin = 0, catchUpTimeoutMs = 0 } = given;
-      const request = { ...toRequest(named), withoutCatchUp, catchUpMargin, catchUpTimeoutMs };
+      const { withoutCatchUp = false, catchUpMargin, catchUpTimeoutMs } = given;
+      const hasZeroMargin = catchUpMargin === 0;
+      const request = { ...toRequest(named), withoutCatchUp, catchUpMargin, hasZeroMargin, catchUpTimeoutMs };
       return membersOf(await client.callLeader(method, groupId, configuration, request, given));
     };
   const list =

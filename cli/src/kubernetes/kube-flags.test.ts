@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import type { CliEnvironment } from "../environment.js";
+import { buildProgram } from "../program.js";
 import { kubeFlagsFirst } from "./kube-flags.js";
 
 describe("kubectl's own flags", () => {
@@ -12,8 +14,13 @@ describe("kubectl's own flags", () => {
     ["--context prod ctl demo lock a -- true"],
     ["scan demo --prefix -n --limit 1"],
     ["status demo -n"],
+    ["get demo a -nprod", "-n prod get demo a"],
+    ["scan demo --prefix -new"],
+    ["ctl demo get lock --context prod", "--context prod ctl demo get lock"],
+    ["ctl lock get a --context prod", "--context prod ctl lock get a"],
+    ["-o json ctl demo --timeout 5s --progress lock a --context job"],
   ] as [string, string?][])
     it(`are found in ${given}`, () => {
-      assert.equal(kubeFlagsFirst(given.split(" ")).join(" "), parsed);
+      assert.equal(kubeFlagsFirst(given.split(" "), buildProgram({} as CliEnvironment)).join(" "), parsed);
     });
 });

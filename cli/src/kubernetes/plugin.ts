@@ -50,7 +50,7 @@ interface GlobalOptions extends KubeChoice {
 export async function runPlugin(args: readonly string[], environment: PluginEnvironment): Promise<number> {
   let code = 0;
   const program = buildPlugin(environment, (result) => (code = result));
-  return (await runProgram(program, kubeFlagsFirst(args), environment.cli)) || code;
+  return (await runProgram(program, kubeFlagsFirst(args, buildProgram(environment.cli)), environment.cli)) || code;
 }
 
 export function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => void): Command {

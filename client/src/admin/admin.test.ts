@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { RheaError, type RpcServer } from "@rhea/common";
-import { PdMethods, type StoreRequest } from "@rhea/proto";
+import { RheaError, UNKNOWN_CALL, type RpcServer } from "@rhea/common";
+import { KvMethods, PdMethods, type StoreRequest } from "@rhea/proto";
 import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
 import { createAdmin } from "../client.js";
 import type { Admin } from "./admin.js";
@@ -42,6 +42,13 @@ async function makeMembers(): Promise<Members> {
 }
 
 describe("administration", () => {
+  it("advises an upgrade of a store that does not know a call", async () => {
+    const { time, net, admin } = await makeMembers();
+    const store = await listen(net, "old:1");
+    store.unary(KvMethods.Reclaim, () => Promise.reject(new RheaError("VERSION_UNSUPPORTED", UNKNOWN_CALL)));
+    await assert.rejects(time.finish(admin.reclaim("old:1")), /upgrade the server at old:1/);
+  });
+
   it("sends no setting that encoding would wrap into another number", async () => {
     const { admin } = await makeMembers();
     for (const config of [

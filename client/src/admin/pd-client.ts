@@ -2,7 +2,8 @@
  * Calls PD: finds its leader, follows leader hints, and retries within a deadline. Used by the admin API, the router
  * and timestamps.
  */
-import { isWrongEndpoint, RheaError, sleep, backoffMs, type RpcChannel, type RpcMethod } from "@rhea/common";
+import { RheaError, backoffMs, isUnknownCall, isWrongEndpoint, sleep } from "@rhea/common";
+import type { RpcChannel, RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { OPENING_MS, type ClientEnvironment } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
@@ -111,7 +112,12 @@ export class PdClient {
     { timeoutMs, signal }: CallOptions & { readonly timeoutMs: number },
   ): Promise<Res> {
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
-    return this.#channel(address).unary(method, request, { timeoutMs, ...(signal === undefined ? {} : { signal }) });
+    try {
+      return await this.#channel(address).unary(method, request, { timeoutMs, ...(signal && { signal }) });
+    } catch (cause) {
+      if (!(cause instanceof RheaError && isUnknownCall(cause))) throw cause;
+      throw new RheaError(cause.code, `upgrade the server at ${address}: ${cause.message}`, { cause });
+    }
   }
 
   /** Adds member addresses, in case the configured ones disappear. */

@@ -4,6 +4,7 @@ import type { Manifest } from "./manifest.js";
 import { pointId } from "./names.js";
 import { resolvePoint } from "./resolve.js";
 import type { PointSelector } from "./restore-point.js";
+import { encodeSite, putSiteObject } from "./sites.js";
 
 function sharedRepository() {
   const fixture = archiveFixture();
@@ -40,6 +41,25 @@ describe("choosing among clusters", () => {
     await assert.rejects(chosen(), /several clusters/);
     await archive(9, original);
     assert.equal(await chosen(), 9);
+  });
+
+  it("takes a promoted standby for the cluster that it replaced, not an older one of that name", async () => {
+    const { cluster, point, newWriter, repository, chosen } = sharedRepository();
+    const archive = (clusterId: number, clusterName: string) => {
+      Object.assign(cluster, { clusterId });
+      return point(newWriter({ clusterName }));
+    };
+    await archive(6, "east");
+    const { timeMs } = await archive(7, "east");
+    await archive(8, "west");
+    await archive(7, "east"); // diverged writes
+    const epochs = [7, 8].map((clusterId, at) => ({ epoch: at + 1, clusterId, sinceMs: at * timeMs }));
+    const record = encodeSite({ groupId: 7, clusterId: 8, role: "Primary", wantsPrimary: true, epochs });
+    await putSiteObject(repository, { clusterId: 8, generation: 1 }, "record", Buffer.from(record));
+    for (const selector of [{ clusterName: "east" }, { successorOf: 7 }, { preferredClusterId: 7 }])
+      assert.equal(await chosen(selector), 8);
+    assert.equal(await chosen({ atMs: timeMs, preferredClusterId: 8 }), 7);
+    assert.equal(await chosen({ clusterId: 7 }), 7);
   });
 
   it("asks among clusters that ran side by side, even if one was restored", async () => {

@@ -122,24 +122,24 @@ function currentCluster(
 }
 
 /**
- * Of a primary and its standbys, keeps the one that was the primary at `atMs`, or its predecessor if it has archived
+ * Maps a primary and its standbys to the one that was the primary at `atMs`, or its predecessor if it has archived
  * nothing since. A replaced primary's diverged writes are thus never the default.
  */
-export async function primariesAt(
+async function primariesAt(
   repository: Repository,
   clusters: readonly ClusterPoints[],
   atMs = Infinity,
-): Promise<ClusterPoints[]> {
+): Promise<(clusterId?: number) => number> {
   const sites = clusters.length < 2 ? [] : await new SiteReader(repository).read();
   const hasArchived = ({ clusterId, sinceMs }: Epoch): boolean =>
     boundsOf(clusters.find((each) => each.clusterId === clusterId)?.chains ?? []).some(
       ({ isComplete, timeMs }) => isComplete && timeMs > sinceMs,
     );
-  return clusters.filter(({ clusterId }) => {
+  return (clusterId = 0) => {
     const site = siteOf(sites, clusterId);
     const epoch = site && bestInformed(site, sites).epochs.findLast((each) => each.sinceMs < atMs && hasArchived(each));
-    return epoch === undefined || epoch.clusterId === clusterId;
-  });
+    return epoch?.clusterId ?? clusterId;
+  };
 }
 
 /** The chains of a cluster, of those that it was restored from, and of its successors. */
@@ -154,18 +154,22 @@ export async function relatedChains(
 }
 
 /**
- * Chooses among `usable`, which are some of the clusters in `chains`. Throws INVALID_ARGUMENT if that would be a guess.
+ * Chooses among `clusters`, which are some of the clusters in `chains`. Throws INVALID_ARGUMENT if that would be a
+ * guess.
  */
 export async function selectCluster(
   repository: Repository,
   chains: readonly ChainSummary[],
-  usable: readonly ClusterPoints[],
+  clusters: readonly ClusterPoints[],
   { atMs, preferredClusterId, successorOf, clusterName }: PointSelector,
 ): Promise<{ cluster: ClusterPoints | undefined; warnings: string[] }> {
-  const source = usable.find(({ clusterId }) => clusterId === successorOf);
+  const primaryOf = await primariesAt(repository, clusters, atMs);
+  const isPrimary = ({ clusterId }: ClusterPoints): boolean => primaryOf(clusterId) === clusterId;
+  const usable = clusters.filter(isPrimary);
+  const source = usable.find(({ clusterId }) => clusterId === primaryOf(successorOf));
   if (source !== undefined) {
     const lineage = (await restoreLineages(repository, usable)).find((each) =>
-      each.some(({ clusterId }) => clusterId === successorOf),
+      each.some(({ clusterId }) => clusterId === primaryOf(successorOf)),
     );
     return { cluster: lineage?.at(-1) ?? source, warnings: [] };
   }
@@ -173,10 +177,17 @@ export async function selectCluster(
     atMs === undefined || (first.timeMs <= atMs && atMs <= last.timeMs + MAX_POINT_GAP_MS);
   const inWindow = usable.filter(hasTime);
   const newest = inWindow.at(-1);
-  const preferred = inWindow.find(({ clusterId }) => clusterId === preferredClusterId);
+  const preferred = inWindow.find(({ clusterId }) => clusterId === primaryOf(preferredClusterId));
   if (preferred !== undefined || newest === undefined) return { cluster: preferred, warnings: [] };
 
-  const all = await identifyClusters(repository, usable);
+  const identified = await identifyClusters(repository, clusters);
+  // A promoted standby also goes by the name of the cluster that it has replaced.
+  const named = identified
+    .filter(({ name }) => name !== undefined && name === clusterName)
+    .map(({ clusterId }) => primaryOf(clusterId));
+  const all = identified
+    .filter(isPrimary)
+    .map((each) => (named.includes(each.clusterId) ? { ...each, name: clusterName } : each));
   const candidates = all.some((each) => each.name === clusterName && hasTime(each))
     ? clustersNamed(all, clusterName)
     : all;
@@ -190,7 +201,7 @@ export async function selectCluster(
     throw new RheaError("INVALID_ARGUMENT", `${problem}; ${describeWindows(chains)}`);
   }
   const warnings = groupByCluster(chains)
-    .filter((other) => other.clusterId !== cluster.clusterId && hasTime(other))
+    .filter((other) => primaryOf(other.clusterId) !== cluster.clusterId && hasTime(other))
     .filter(({ last }) => last.timeMs > (atMs ?? cluster.last.timeMs) - MAX_POINT_GAP_MS)
     .map(
       ({ clusterId, last }) =>

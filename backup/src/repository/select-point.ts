@@ -8,7 +8,7 @@ import { readManifest, type Manifest } from "./manifest.js";
 import { pointId, rfc3339, timeOf, type ManifestEntry } from "./names.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
 import { MAX_POINT_GAP_MS, type PointSelector, type Repository } from "./restore-point.js";
-import { describeWindows, groupByCluster, primariesAt, selectCluster, type ClusterPoints } from "./select-cluster.js";
+import { describeWindows, groupByCluster, selectCluster, type ClusterPoints } from "./select-cluster.js";
 
 function relevantGaps({ gaps }: Manifest, covering: PointSelector["covering"]): Manifest["gaps"] {
   return gaps.filter((gap) => covering?.some((range) => overlaps(gap, range)) ?? true);
@@ -165,7 +165,7 @@ export async function selectPoint(
     );
   if (selector.id !== undefined) return { target: await selectById(repository, chains, selector), warnings: [] };
 
-  const usable = await primariesAt(repository, await usableClusters(repository, chains, covering), atMs);
+  const usable = await usableClusters(repository, chains, covering);
   const { cluster, warnings } = await selectCluster(repository, chains, usable, selector);
   const own = cluster?.chains ?? [];
   const limitMs = atMs ?? Infinity;

@@ -59,6 +59,8 @@ export interface SiteRecord {
   /** Set until a new standby has been found empty behind its fences. */
   readonly isJoining?: boolean | undefined;
   readonly position?: Position | undefined;
+  /** Where it last found its group. A failover without the location is only for this one. */
+  readonly location?: string | undefined;
   /** While it is set, the rows are of no single point. Without `after`, all rows are compared. */
   readonly applying?:
     | { readonly manifest: string; readonly after: ObjectRef | undefined; readonly epoch: number }

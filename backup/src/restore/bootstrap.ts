@@ -49,6 +49,8 @@ export async function decideBootstrap(
     const advice = `to restore them, set --bootstrap=if-exists; to start empty, set --supersede-cluster=${newest.clusterId} or choose another location`;
     throw new RheaError("ALREADY_EXISTS", `${problem}: ${advice}`);
   }
+  if (mode === "if-exists" && isInTheWay && selector.clusterId === undefined)
+    await refuseBesideStandby(repository, newest.clusterId);
   await waitUntilStopped(dependencies, request, former);
   const isPinned = (selector.atMs ?? selector.id ?? selector.clusterId) !== undefined;
   return isInTheWay || isPinned || isPartlyRestored ? "restore" : "empty";
@@ -64,18 +66,21 @@ async function formerClusters(repository: Repository, request: BootstrapRequest)
   // A standby of another name may have taken over.
   const sites = named.length === 0 ? [] : await new SiteReader(repository).read();
   const groups = named.flatMap(({ clusterId }) => siteOf(sites, clusterId) ?? []);
-  for (const group of groups) {
-    const { clusterId, sinceMs } = currentEpoch(bestInformed(group, sites));
-    const hasArchived = all.some((each) => each.clusterId === clusterId && each.last.timeMs > sinceMs);
-    if (hasArchived || request.selector.clusterId !== undefined) continue;
-    const problem = `cluster ${clusterId} has become the primary, and has no backup yet`;
-    throw new RheaError(
-      "OPERATION_REFUSED",
-      `${problem}: make this cluster its standby, or if it is lost, choose a backup with --source-cluster`,
-    );
-  }
   const isInGroup = (id: number): boolean => groups.some(({ groupId }) => groupId === siteOf(sites, id)?.groupId);
   return all.filter((each) => named.includes(each) || isInGroup(each.clusterId));
+}
+
+/** A restored cluster is in no group, so nothing would keep it and a promoted standby from both serving. */
+async function refuseBesideStandby(repository: Repository, sourceId: number): Promise<void> {
+  const sites = await new SiteReader(repository).read();
+  const other = sites.find(
+    ({ groupId, clusterId }) => groupId === siteOf(sites, sourceId)?.groupId && clusterId !== sourceId,
+  );
+  if (other === undefined) return;
+  const problem = `the clusters ${sourceId} and ${other.clusterId} are a primary and its standby, and one may still run`;
+  const { clusterId } = currentEpoch(bestInformed(other, sites));
+  const advice = `make this cluster a standby, or if both are lost, set --source-cluster=${clusterId}`;
+  throw new RheaError("OPERATION_REFUSED", `${problem}: ${advice}`);
 }
 
 /** Data without manifests is a first backup in progress, or what is left of one. */

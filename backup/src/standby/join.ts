@@ -74,7 +74,15 @@ export async function join(
   requireLevelOf(point, featureLevel);
   const groupId = siteOf(sites, point.clusterId)?.groupId ?? point.clusterId;
   const epochs = [currentEpoch({ groupId, epochs: [] })];
-  await site.replace({ groupId, clusterId, role: "Standby", wantsPrimary: false, epochs, isJoining: true });
+  await site.replace({
+    groupId,
+    clusterId,
+    role: "Standby",
+    wantsPrimary: false,
+    epochs,
+    isJoining: true,
+    location: repository.store.location,
+  });
 }
 
 /** A client may have written since `join` looked. */

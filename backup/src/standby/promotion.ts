@@ -4,9 +4,12 @@
 import type { StoredRow } from "@rhea/client/internal/standby";
 import { decodeRowBlock } from "@rhea/common";
 import { FenceMode, ROW_KINDS, defaultMargins } from "@rhea/proto";
+import { listHeads } from "../repository/chain.js";
+import { entryNamed, parseChain } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";
+import { findPoint } from "../repository/resolve.js";
 import type { Repository } from "../repository/restore-point.js";
-import { currentEpoch, withEpoch, type Epoch, type Position } from "../repository/sites.js";
+import { currentEpoch, siteOf, withEpoch, type Epoch, type Position } from "../repository/sites.js";
 import { TIMESTAMP_MARGIN_MS, saturatingSum } from "../restore/counters.js";
 import type { Batches } from "../restore/layers.js";
 import { ALL_KEYS, engineRange } from "../restore/materialize.js";
@@ -40,6 +43,19 @@ async function begin(site: LocalSite, epochs: readonly Epoch[], locks: readonly 
 export async function beginTakeover(site: LocalSite, repository: Repository, locksObject: string): Promise<void> {
   const locks = [...decodeRowBlock(await readObject(repository, locksObject))].filter((row) => row.kind === "put");
   await begin(site, site.record.epochs, locks);
+}
+
+/** A cluster that was restored from the primary has newer data, and no failover would fence it. */
+export async function refuseIfRestored(site: LocalSite, repository: Repository): Promise<void> {
+  const isMember = (id: number): boolean => siteOf([site.record], id) !== undefined;
+  if ((await listHeads(repository.store)).every(({ chain }) => isMember(parseChain(chain).clusterId))) return;
+  const { clusterId: successorOf } = parseChain(entryNamed(wholePosition(site).manifest.name).chain);
+  const { clusterId } = await findPoint(repository, { successorOf });
+  if (!isMember(clusterId))
+    throw refusal(
+      "OPERATION_REFUSED",
+      `cluster ${clusterId} was restored from the primary, and has newer data: use that, or restore its backup`,
+    );
 }
 
 /** Starts a new epoch from the standby's position. The margins stand for the numbers that lost writes may have used. */

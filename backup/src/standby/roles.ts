@@ -12,7 +12,7 @@ import { Follower, positionAt, type FollowerOptions } from "./follower.js";
 import { HANDOVER_LIMIT_MS, asksForPromotion, handOver, isCaughtUp } from "./handover.js";
 import { finishJoining } from "./join.js";
 import { refusal, type LocalSite } from "./local-site.js";
-import { beginFailover, beginTakeover, finishPromotion } from "./promotion.js";
+import { beginFailover, beginTakeover, finishPromotion, refuseIfRestored } from "./promotion.js";
 import type { StandbyStatus } from "./status.js";
 
 /** A forced failover tries for this long to get newer points from the location. */
@@ -55,7 +55,7 @@ export class Roles {
   readonly #archiver: Archiver;
   readonly #reader: SiteReader;
   readonly #options: RoleOptions;
-  readonly #dueMs: { handover: number; mirrorCheck: number; readonly failover: number };
+  readonly #dueMs = { handover: 0, mirrorCheck: 0, failover: Infinity };
 
   constructor(site: LocalSite, archiver: Archiver, reader: SiteReader, options: RoleOptions) {
     this.#site = site;
@@ -63,7 +63,6 @@ export class Roles {
     this.#reader = reader;
     this.#options = options;
     this.follower = new Follower(site, options);
-    this.#dueMs = { handover: 0, mirrorCheck: 0, failover: options.env.clock.monotonicMs() + FAILOVER_WAIT_MS };
   }
 
   async step(all: Sites): Promise<void> {
@@ -77,6 +76,13 @@ export class Roles {
     if (site.record.role === "Primary") await this.#asPrimary(sites);
     if (site.mode !== undefined) await site.setGate(site.mode);
     this.#checkFlags(readable(sites));
+    const [id] = this.#reader.unreadable.filter((each) => each !== site.record.clusterId);
+    if (id === undefined) return;
+    const advice = `give both clusters the same keys, or if it is gone, delete sites/${id}/ from the location`;
+    throw refusal(
+      "INVALID_CONFIG",
+      `the record of cluster ${id} is unreadable, so its failover would go unnoticed: ${advice}`,
+    );
   }
 
   get #isFailingOver(): boolean {
@@ -85,6 +91,8 @@ export class Roles {
 
   async #learn(sites: readonly SiteRecord[]): Promise<void> {
     const { record } = this.#site;
+    const { location } = this.#options.repository.store;
+    if (sites.length > 0 && record.location !== location) await this.#site.update({ location });
     const { epochs } = bestInformed(record, sites);
     const wantsPrimary = this.#options.isStandby !== true;
     if (epochs !== record.epochs && (record.role === "Primary" || record.role === "Promoting"))
@@ -152,15 +160,29 @@ export class Roles {
       await this.follower.reach(manifest, epoch - 1);
       return beginTakeover(site, repository, takeover.locks);
     }
+    await (this.#isFailingOver ? this.#failOver(sites) : this.#follow(readable(sites)));
+  }
+
+  /** It gives up newer points only if the location has been unreachable, empty or damaged for a while. */
+  async #failOver(sites: Sites): Promise<void> {
+    const { repository, env } = this.#options;
     try {
       await this.#follow(readable(sites));
+      await refuseIfRestored(this.#site, repository);
     } catch (thrown) {
-      const isHopeless =
-        env.clock.monotonicMs() >= this.#dueMs.failover && RheaError.from(thrown).code !== "VERSION_UNSUPPORTED";
-      if (!this.#isFailingOver || !isHopeless) throw thrown;
-      env.logger.log("warn", `failing over without newer points: ${RheaError.from(thrown).message}`);
+      const { code, message } = RheaError.from(thrown);
+      const isLost = sites instanceof RheaError || code === "CORRUPTION" || code === "NOT_FOUND";
+      if (isLost && this.#site.record.location !== repository.store.location)
+        throw refusal(
+          "INVALID_CONFIG",
+          "this is not the location that the standby has followed: change --to only after the failover",
+        );
+      const nowMs = env.clock.monotonicMs();
+      this.#dueMs.failover = isLost ? Math.min(this.#dueMs.failover, nowMs + FAILOVER_WAIT_MS) : Infinity;
+      if (nowMs < this.#dueMs.failover) throw thrown;
+      env.logger.log("warn", `failing over without newer points: ${message}`);
     }
-    if (this.#isFailingOver) await beginFailover(site, Math.floor(env.clock.wallMs()));
+    await beginFailover(this.#site, Math.floor(env.clock.wallMs()));
   }
 
   async #follow(sites: readonly SiteRecord[]): Promise<void> {
@@ -169,6 +191,7 @@ export class Roles {
     if (sites.length === 0 && (await listHeads(this.#options.repository.store, `${clusterId}-`)).length === 0)
       throw refusal("NOT_FOUND", `the location has no backup of cluster ${clusterId}: --to must be where it archives`);
     const primary = sites.find((each) => each.clusterId === clusterId && currentEpoch(each).epoch === epoch);
+    if (this.#isFailingOver) return this.follower.catchUp(primary?.head);
     // A location that takes no writes may still have new points.
     await this.#publish(sites).finally(() => this.follower.catchUp(primary?.head));
     this.isUrgent = record.wantsPrimary && primary?.wantsPrimary === false;

@@ -8,6 +8,7 @@ import type { AgentOptions } from "../agent/agent.js";
 import { cancellable, pause } from "../agent/cancellation.js";
 import type { BackupStatus } from "../agent/status.js";
 import { TaskFailures } from "../agent/task-failures.js";
+import type { Cut } from "../cut/cut.js";
 import { listHeads } from "../repository/chain.js";
 import { parseChain } from "../repository/names.js";
 import { SiteReader, bestInformed, currentEpoch, siteOf, type SiteRecord } from "../repository/sites.js";
@@ -24,6 +25,7 @@ const CALL_TIMEOUT_MS = 15_000;
 const MAX_POLL_MS = 2_500;
 /** Backups must not depend on the first region, which has the record. */
 const RECORD_WAIT_MS = 3_000;
+const UNNOTICED = "the primary has not noticed this standby yet; one of release 0.2.0 never does, and cannot be fenced";
 const OTHER_USERS = "the primary has other users or grants than this standby, which keeps its own when it is promoted";
 
 export interface SiteAgentOptions extends AgentOptions, RoleOptions {
@@ -44,7 +46,13 @@ export class SiteAgent {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
     this.#reader = new SiteReader(this.#options.repository);
     this.#failures = new TaskFailures(options.env, options.signal);
-    this.#archiver = new Archiver({ ...options, hasStandby: () => this.#hasStandby });
+    // A promoted standby's backups continue those of its predecessor, as a restored cluster's do.
+    const take = async (signal?: AbortSignal): Promise<Cut> => {
+      const cut = await options.cuts.take(signal);
+      const restoredFrom = this.#standbyStatus()?.promotedFromPoint;
+      return restoredFrom === undefined ? cut : { ...cut, restoredFrom };
+    };
+    this.#archiver = new Archiver({ ...options, cuts: { take }, hasStandby: () => this.#hasStandby });
   }
 
   status(): BackupStatus & { readonly standby?: StandbyStatus } {
@@ -54,9 +62,11 @@ export class SiteAgent {
     const warning = [
       archiving.warning,
       standby.role === "Standby" && this.#local?.roles.follower.hasOtherUsers === true && OTHER_USERS,
-      ...this.#reader.unreadable.map(
-        (id) => `the record of cluster ${id} is unreadable: give both clusters the same keys`,
-      ),
+      standby.epoch === 1 &&
+        standby.role === "Standby" &&
+        this.#sites.length > 0 &&
+        this.#sites.every(({ clusterId }) => clusterId !== standby.primaryClusterId) &&
+        UNNOTICED,
     ]
       .filter(Boolean)
       .join("; ");
@@ -161,8 +171,11 @@ export class SiteAgent {
     const { clusterId } = await site.client.admin.clusterInfo(site.call);
     // A forced recovery may have lost the record with the first region.
     const published = sites.find((each) => each.clusterId === clusterId);
+    if (published?.role === "Promoting") return site.replace(published);
     if (published !== undefined) return site.replace({ ...published, position: undefined, applying: undefined });
     if (sites.some(({ groupId }) => groupId === clusterId)) {
+      // Below feature level 11 the record is refused, and the gate is all that can stop clients.
+      await this.#closeIfSuperseded(site, sites);
       const epochs = [currentEpoch({ groupId: clusterId, epochs: [] })];
       return site.replace({ groupId: clusterId, clusterId, role: "Primary", wantsPrimary: !isStandby, epochs });
     }

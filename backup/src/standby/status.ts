@@ -42,7 +42,8 @@ function explain(record: SiteRecord): [StandbyStatus["reason"], string] {
   if (position === undefined) return ["Copying", `copying the data of cluster ${clusterId}`];
   if (wantsPrimary) {
     const advice = `turn on --standby there, or if it is lost, set --failover-from-epoch=${epoch} here`;
-    return ["WaitingForPrimary", `waiting for cluster ${clusterId} to hand over: ${advice}`];
+    const loss = position.epoch < epoch ? `, which would lose all writes of epoch ${epoch}: none has arrived` : "";
+    return ["WaitingForPrimary", `waiting for cluster ${clusterId} to hand over: ${advice}${loss}`];
   }
   if (position.epoch < epoch)
     return ["Copying", `waiting for the first backup of cluster ${clusterId}, or comparing with it`];

@@ -26,8 +26,8 @@ export interface Rows {
   /** Looks in `loaded` first. */
   get(key: string, loaded?: LoadedRows): Buffer | undefined;
   /**
-   * Loads rows without blocking, so that `get` waits for no disk. Returns undefined if all are cached. With `into`, they
-   * go there instead of into the store's cache, and do not follow later writes.
+   * Loads rows without blocking, so that `get` waits for no disk. Returns undefined if all are cached. With `into`,
+   * they go there instead of into the store's cache, and do not follow later writes.
    */
   prefetch?(keys: readonly string[], priority: PrefetchPriority, into?: LoadedRows): Promise<void> | undefined;
   /**

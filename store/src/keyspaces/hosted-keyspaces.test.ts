@@ -93,6 +93,22 @@ describe("a region that holds a keyspace", () => {
     );
   });
 
+  it("sends a long response from the rows that were prefetched for it, and checks them", async () => {
+    const value = "v".repeat(1 << 20);
+    const before = await withValue(value);
+    await settled(before.env, before.internal.context.overlay.flush());
+    const subject = await open(before);
+    const { kv } = subject.internal.context;
+    let lastByte = "v";
+    kv.prefetch = async (keys, _priority, into) => {
+      for (const key of keys) into?.set(key, Buffer.concat([kv.get(key)!.subarray(0, -1), bytes(lastByte)]));
+    };
+    assert.ok((await get(subject)) === `${value}@2`);
+    lastByte = "w";
+    await assert.rejects(get(subject));
+    assert.equal(subject.internal.fault?.code, "CORRUPTION");
+  });
+
   it("is listed in the store's statistics while it has load, and not when it is small and idle", async () => {
     const subject = await withValue("v");
     const measure = createPressureMeasure(subject.engine);

@@ -1,11 +1,17 @@
 import assert from "node:assert/strict";
-import { ClusterConfig, RebuildRecordsRequest, type RebuildRecordsRequestInit } from "@rhea/proto";
+import {
+  AnnounceStoreRequest,
+  ClusterConfig,
+  RebuildRecordsRequest,
+  type RebuildRecordsRequestInit,
+} from "@rhea/proto";
 import { header, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { sampleIdentity } from "../testing/samples.js";
 import { VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
 import { allocId, bootstrap, setClusterConfig } from "./cluster-api.js";
 import { addOperation } from "./operations-api.js";
 import { rebuildRecords } from "./rebuild-api.js";
+import { announceStore } from "./recovery-api.js";
 import { drainStore, removeStore } from "./stores-api.js";
 
 const ask = (more: RebuildRecordsRequestInit = {}) =>
@@ -43,6 +49,18 @@ const destroyed = (stores: readonly VirtualStore[]) =>
   stores.flatMap(({ received }) => received.flatMap((m) => m.destroy));
 
 describe("PD that lost its records", () => {
+  it("notices that from a store that only announces itself", async () => {
+    const { sim } = await VirtualCluster.settled(3, 1);
+    await wipe(sim, []);
+    assert.equal(sim.leading.loss.isLost, false);
+    const store = { ...sampleIdentity(2), uuid: Buffer.of(2), bootNonce: Buffer.of(1) };
+    const announce = () => announceStore(sim.leading, overWire(AnnounceStoreRequest, { header, store }));
+    await assert.rejects(announce(), { code: "PD_RECORDS_LOST" });
+    await sim.reconnect();
+    await announce();
+    assert.deepEqual([sim.leading.loss.isLost, ...sim.leading.loss.announced.keys()], [true, 2]);
+  });
+
   it("does nothing until they are rebuilt, also after restarts, and then knows and does everything again @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(4, 8);
     const before = [...sim.regions.keys()].sort();

@@ -99,6 +99,7 @@ export {
 } from "./limits.js";
 export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./logged-command.js";
+export { RAFT_TYPES } from "./raft-types.js";
 export { RangeDigest, highestKeyOf, isRangeCheck, lastKeyBelow } from "./range-check.js";
 export {
   TooManyFields,

@@ -2,11 +2,9 @@
  * Extracts granted votes and append acknowledgements from raft messages on the simulated network. These are the two
  * promises that a peer must not forget, so simulations check them against its disk.
  */
-import type { RaftBatchInit } from "@rhea/proto";
+import { RAFT_TYPES, type RaftBatchInit } from "@rhea/proto";
 
-/** Message types on the wire. They must match the message codec of the raft host. */
-const APPEND_RESPONSE = 4;
-const VOTE_RESPONSE = 6;
+const { appResp: APPEND_RESPONSE, voteResp: VOTE_RESPONSE } = RAFT_TYPES;
 
 /** The votes that a batch grants and the entries that it acknowledges. */
 export function acknowledgementsIn(batch: unknown) {

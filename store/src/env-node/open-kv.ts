@@ -5,6 +5,7 @@ import { openMemoryKv } from "../kv/memory-engine.js";
 import type { StoreConfig } from "../process/config.js";
 import { openLevelKv } from "./leveldb-engine.js";
 import type { RepairListener } from "./leveldb/repair.js";
+import { memoryLockOf } from "./stopped-store.js";
 
 /** Like the other memory budgets it follows the heap limit, which the operator derives from the pod's memory. */
 const defaultCacheBytes = (): number => Math.max(32 << 20, Math.floor(getHeapStatistics().heap_size_limit / 16));
@@ -38,7 +39,6 @@ export async function openStoreKv(
     });
   }
   // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.
-  // `stopped-store.ts` looks for the lock under this name, to tell whether the store runs.
-  const lock = await openLevelKv({ directory: `${directory}-lock`, cacheBytes: 0, writeBufferBytes: 65_536 });
+  const lock = await openLevelKv({ directory: memoryLockOf(directory), cacheBytes: 0, writeBufferBytes: 65_536 });
   return openMemoryKv({ disk: nodeDisk, directory, lock });
 }

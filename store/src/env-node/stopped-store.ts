@@ -4,12 +4,11 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { ClassicLevel } from "classic-level";
+import { dataDirectoryOf } from "../process/config.js";
 
-/**
- * Where a store's engine keeps the lock of its directory, below the store's directory. These paths must match
- * `start-store.ts` and `open-kv.ts`, or a running store would be taken for a stopped one.
- */
-const LOCKS = ["data/leveldb/LOCK", "data/memory-lock/LOCK"];
+/** Where the memory engine in `directory` keeps its lock. */
+export const memoryLockOf = (directory: string): string => `${directory}-lock`;
+const LOCKS = ["leveldb", memoryLockOf("memory")];
 
 export interface HeldLock {
   release(): Promise<void>;
@@ -21,7 +20,9 @@ export interface HeldLock {
  * @throws RheaError LOCKED while a store process holds it.
  */
 export async function lockStoppedStore(storeDirectory: string): Promise<HeldLock | undefined> {
-  const lock = LOCKS.map((name) => resolve(storeDirectory, name)).find((path) => existsSync(path));
+  const lock = LOCKS.map((name) => resolve(dataDirectoryOf(storeDirectory), name, "LOCK")).find((path) =>
+    existsSync(path),
+  );
   if (lock === undefined) return undefined;
   // Only LevelDB can take this lock, and opening a database writes to it. So open an empty scratch database that shares
   // the store's lock file.

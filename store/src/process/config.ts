@@ -162,3 +162,6 @@ export const STORE_CONFIG = {
 
 /** The values of {@link STORE_CONFIG}. */
 export type StoreConfig = ConfigOf<typeof STORE_CONFIG>;
+
+/** Holds a store's identity, and its engine in a folder of the engine's name. */
+export const dataDirectoryOf = (dataDir: string): string => `${dataDir}/data`;

@@ -52,7 +52,7 @@ import { UserCache } from "../pd-client/user-cache.js";
 import { readMarker } from "../recovery/marker.js";
 import { ISOLATED, openRecoveryPort } from "./recovery-port.js";
 import { RecoveryService } from "../recovery/recovery-service.js";
-import type { StoreConfig } from "./config.js";
+import { dataDirectoryOf, type StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
 import { deleteStaleDataLater, finishSettingAside, removeProgressFile } from "./stale-data.js";
 import { serveEtcd, type OpenEtcdPort, type ServedEtcd } from "./etcd-port.js";
@@ -136,7 +136,7 @@ const PLACE_MS = 3_000;
 export async function startStore(config: StoreConfig, dependencies: StoreDependencies): Promise<RunningStore> {
   const { env, fakePd, onPhase } = dependencies;
   const { disk, net, scheduler, logger } = env;
-  const dataDirectory = `${config.dataDir}/data`;
+  const dataDirectory = dataDirectoryOf(config.dataDir);
   const directories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
   if (fakePd === undefined && config.pd.length === 0)
     throw new RheaError("INVALID_CONFIG", "neither pd (addresses of PD's members) nor fakePd (a file) is configured");

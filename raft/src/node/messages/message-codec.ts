@@ -2,14 +2,15 @@
  * Converts between the core's messages and protobuf. An "initial" message also carries the group's epoch and range, so
  * that the receiver can create the peer.
  */
-import type {
-  HeartbeatAckItem,
-  HeartbeatItem,
-  RaftEntry,
-  RaftMessage,
-  RaftMessageInit,
-  RaftSnapshotMeta,
-  RaftSnapshotMetaInit,
+import {
+  RAFT_TYPES,
+  type HeartbeatAckItem,
+  type HeartbeatItem,
+  type RaftEntry,
+  type RaftMessage,
+  type RaftMessageInit,
+  type RaftSnapshotMeta,
+  type RaftSnapshotMetaInit,
 } from "@rhea/proto";
 import { EMPTY_CONF_STATE, encodeReadSequence, makeMessage } from "../../core/index.js";
 import type { ConfState, Entry, Message, MessageType } from "../../core/types.js";
@@ -17,21 +18,7 @@ import type { SnapshotPosition } from "../../snapshot/api.js";
 import type { GroupDescription, PeerInfo } from "../api.js";
 import { peerFromWire, peerToWire } from "../members/membership.js";
 
-// Fixed: these numbers are on the wire. Heartbeats and their responses are sent as items and have none.
-const WIRE_TYPES = {
-  prop: 2,
-  app: 3,
-  appResp: 4,
-  vote: 5,
-  voteResp: 6,
-  snap: 7,
-  transferLeader: 13,
-  timeoutNow: 14,
-  readIndex: 15,
-  readIndexResp: 16,
-  preVote: 17,
-  preVoteResp: 18,
-} as const satisfies Partial<Record<MessageType, number>>;
+const WIRE_TYPES = RAFT_TYPES satisfies Partial<Record<MessageType, number>>;
 
 type WireType = keyof typeof WIRE_TYPES;
 

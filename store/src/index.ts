@@ -22,3 +22,5 @@ export type { FakePd } from "./process/fake-pd.js";
 export { startStore, type RunningStore } from "./process/start-store.js";
 export { superviseStore } from "./process/supervise.js";
 export { auditedNet } from "./audit/audited-net.js";
+export { differences } from "./region/verify/digest.js";
+export { digestRegion } from "./region/verify/digest-region.js";

@@ -198,7 +198,7 @@ async function runScenario(run: ClusterRun, scenario: ClusterScenario, seed: num
   await until(SETTLE_MS, "the last reads did not end", () => (clients.running > 0 ? "clients run" : clients.readAll()));
   await checkIdle(run, 45_000, 2);
   await until(SETTLE_MS, "replicas lag", () => isConverged(groundTruth.engines, "still", first.regions));
-  await until(SETTLE_MS, "replicas differ", () => compareReplicas(groundTruth.engines).then(() => ""));
+  await until(SETTLE_MS, "replicas differ", () => compareReplicas(groundTruth.engines));
   const problem = clients.check();
   if (problem !== undefined) throw new Error(problem);
 }

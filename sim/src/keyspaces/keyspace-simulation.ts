@@ -174,10 +174,7 @@ async function healAndConverge(
   );
   await until("the last reads did not end", () => firstOf(callers.map((one) => one.readAll())));
   await until("watchers did not catch up", () => watchers.map(({ missing }) => missing).find(Boolean) ?? "");
-  await until(
-    "the replicas did not converge",
-    async () => isConverged(stores()) || compareReplicas(stores()).then(() => ""),
-  );
+  await until("the replicas did not converge", async () => isConverged(stores()) || compareReplicas(stores()));
 }
 
 /** Its rows must go from every store, also from those that have removed a replica. */

@@ -98,8 +98,6 @@ async function settle(cluster: MergeContext, clients: MixedClients): Promise<voi
     const [known, operations] = [await admin.regions({ withHealth: true }), await admin.operations()];
     const bound = known.health.find(({ mergingWith }) => mergingWith !== 0);
     if (bound !== undefined) return `region ${bound.regionId} is still merging with region ${bound.mergingWith}`;
-    return (
-      isConverged(stores()) || compareWithPd(stores(), known, operations) || compareReplicas(stores()).then(() => "")
-    );
+    return isConverged(stores()) || compareWithPd(stores(), known, operations) || compareReplicas(stores());
   });
 }

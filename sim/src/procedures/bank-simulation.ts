@@ -78,12 +78,8 @@ export async function runBankSimulation(seed: number): Promise<SimulationReport>
   );
   await until(LIMIT_MS, "the accounts cannot be read", () => bankClients.audit().then(() => "", String));
   await until(LIMIT_MS, "replicas are not compared", async () => {
-    const pending = isConverged(stores);
-    if (pending === "")
-      await compareReplicas(stores)
-        .then(() => checkRegionInvariants(stores))
-        .catch(sim.onViolation);
-    return pending;
+    checkRegionInvariants(stores);
+    return isConverged(stores) || ((await compareReplicas(stores).catch(sim.onViolation)) ?? "");
   });
   const report = { ...outcomeOf(sim, bankClients), faults: { ...sim.counts } };
   await bankClients.close();

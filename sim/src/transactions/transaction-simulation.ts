@@ -119,7 +119,7 @@ export async function runTransactionSimulation(seed: number, profile?: Transacti
   if (anomaly !== undefined) violations.push(new InvariantError(anomaly));
   await until(
     "the replicas did not converge",
-    async () => isConverged(cluster.stores()) || compareReplicas(cluster.stores()).then(() => ""),
+    async () => isConverged(cluster.stores()) || compareReplicas(cluster.stores()),
   );
   return cluster.end(clients);
 }

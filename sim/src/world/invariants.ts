@@ -1,13 +1,12 @@
 /** Checks over all stores of a simulation: ranges, epochs, convergence. */
 import type { Operation, ScanRegionsResponse } from "@rhea/client";
-import { crc32, fromLatin1, InvariantError } from "@rhea/common";
+import { InvariantError } from "@rhea/common";
 import type { Row } from "@rhea/etcd";
-import { PeerRole, keyspaceAt, keyspaceRange } from "@rhea/proto";
-import { descriptorFromProto, type RegionDescriptor, type RegionHandle } from "@rhea/store";
+import { PeerRole, ROW_KINDS, keyspaceAt, keyspaceRange } from "@rhea/proto";
+import { descriptorFromProto, differences, digestRegion, type RegionDescriptor, type RegionHandle } from "@rhea/store";
 import type { SimStore } from "./sim-store.js";
 
-/** The engine's namespace for the rows of keyspaces (docs/internals/formats.md). */
-const KEYSPACES = "e";
+const KEYSPACES = ROW_KINDS.keyspaces.prefix;
 
 /** What is looked at of a store. */
 export type SeenStore = Pick<SimStore, "node" | "storeId" | "engine">;
@@ -141,35 +140,22 @@ export async function keyspaceRows({ engine }: SeenStore, name: string): Promise
 }
 
 /**
- * Compares each region's first 100,000 values and its keyspace rows on all its peers, by CRC. Locks, sequences and
- * sessions are not compared. Call when {@link isConverged} says so. Throws InvariantError.
+ * Compares the whole replicated state of each region's peers, and throws InvariantError if it differs. Returns why they
+ * cannot be compared yet, or "". Call when {@link isConverged} says so.
  */
-export async function compareReplicas(stores: readonly SeenStore[]): Promise<void> {
-  const seen = new Map<number, { storeId: number; crc: number }>();
-  const members = new Set<string>();
-  for (const { engine } of stores) {
-    for (const region of engine?.regions() ?? []) {
-      if (region.isLeader) for (const peer of region.descriptor.peers) members.add(`${region.regionId}/${peer.peerId}`);
+export async function compareReplicas(stores: readonly SeenStore[]): Promise<string> {
+  for (const { regionId, descriptor } of leaders(stores)) {
+    // A removed peer that was cut off keeps its old state until PD tells it.
+    const replicas = stores
+      .flatMap(({ engine }) => engine?.internal(regionId) ?? [])
+      .filter(({ peerId }) => descriptor.peers.some((peer) => peer.peerId === peerId));
+    if (replicas.some(({ unfinished }) => unfinished !== undefined)) return `region ${regionId} is busy`;
+    const [first, ...others] = await Promise.all(replicas.map(digestRegion));
+    for (const other of others) {
+      if (other.index !== first?.index) return `region ${regionId} is still applying`;
+      const parts = differences(first, other).join(", ");
+      if (parts !== "") throw new InvariantError(`region ${regionId}: ${parts} differ at index ${first.index}`);
     }
   }
-  for (const store of stores) {
-    const { storeId, engine } = store;
-    for (const region of engine?.regions() ?? []) {
-      // A removed peer that was cut off keeps its old state until PD tells it.
-      if (!members.has(`${region.regionId}/${region.peerId}`)) continue;
-      const rows = await region.scanLocal(Buffer.alloc(0), Buffer.alloc(0), 100_000);
-      let crc = 0;
-      for (const { key, value } of rows) crc = crc32(value, crc32(key, crc));
-      const name = keyspaceAt(region.descriptor.start, region.descriptor.end);
-      for (const { key, value } of name === undefined ? [] : await keyspaceRows(store, name))
-        crc = crc32(value, crc32(fromLatin1(key), crc));
-      const known = seen.get(region.regionId);
-      if (known !== undefined && known.crc !== crc) {
-        throw new InvariantError(
-          `region ${region.regionId}: stores ${known.storeId} and ${storeId} differ at index ${region.appliedIndex}`,
-        );
-      }
-      seen.set(region.regionId, { storeId, crc });
-    }
-  }
+  return "";
 }

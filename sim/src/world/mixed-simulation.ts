@@ -56,10 +56,7 @@ export async function runMixedSimulation(seed: number): Promise<SimulationReport
   clients.stop();
   await until("no progress after healing", () => (clients.running > 0 ? `${clients.running} calls go on` : ""));
   await until("the last reads did not end", () => clients.readBack());
-  await until(
-    "the replicas did not converge",
-    async () => isConverged(stores()) || compareReplicas(stores()).then(() => ""),
-  );
+  await until("the replicas did not converge", async () => isConverged(stores()) || compareReplicas(stores()));
   const [problem] = clients.mix.check();
   if (problem !== undefined) violations.push(new InvariantError(`not linearizable: ${problem.witness}`));
   return cluster.end(clients);

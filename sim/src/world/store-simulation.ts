@@ -130,10 +130,11 @@ class StoreSimulation {
       );
     });
     await this.#until(HEAL_LIMIT_MS, "the last reads did not end", () => clients.readAll());
-    await this.#until(HEAL_LIMIT_MS, "replicas are not compared", async () => {
-      await compareReplicas(stores()).catch(onViolation);
-      return "";
-    });
+    await this.#until(
+      HEAL_LIMIT_MS,
+      "replicas are not compared",
+      async () => (await compareReplicas(stores()).catch(onViolation)) ?? "",
+    );
   }
 
   /** Checks the history and stops everything. */

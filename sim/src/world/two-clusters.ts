@@ -61,10 +61,7 @@ export async function runTwoClusters(seed: number): Promise<SimulationReport> {
       return isConverged(stores) || compareWithPd(stores, await admin.regions(), await admin.operations());
     });
     await until(LIMIT_MS, "the last reads did not end", () => clients.readAll());
-    await until(LIMIT_MS, "replicas are not compared", async () => {
-      await compareReplicas(stores);
-      return "";
-    });
+    await until(LIMIT_MS, "replicas are not compared", () => compareReplicas(stores));
     admin.close();
     const problem = violations.length === 0 ? clients.check() : undefined;
     if (problem !== undefined) violations.push(new InvariantError(problem));

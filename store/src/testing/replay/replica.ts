@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { decodeLoggedCommand } from "@rhea/proto";
 import { decodeEntry } from "../../format/entry.js";
 import { applyEntries } from "../../region/apply.js";
-import { pinState } from "../../region/pinned-state.js";
 import type { Region } from "../../region/region.js";
 import { ProposedEntry, type ReplySink } from "../../region/reply-sink.js";
 import { FIRST_TERM } from "../../region/split.js";
-import { PARTS, digestState, type Part } from "../../region/verify/digest.js";
+import { digestRegion } from "../../region/verify/digest-region.js";
+import { PARTS, type Part } from "../../region/verify/digest.js";
 import { REGION, bytes, openStore } from "../test-engine.js";
 
 export interface Outcome {
@@ -60,10 +60,7 @@ export async function openReplica(role: "proposer" | "follower", activeLevel: nu
     const results: string[] = [];
     const context = role === "proposer" ? proposalOf(data, results) : undefined;
     await applyEntries(region, [{ index: region.appliedIndex + 1, term: FIRST_TERM, data, context }]);
-    await region.context.overlay.flush();
-    const state = await pinState(region);
-    const { parts } = await digestState(state, () => Promise.resolve());
-    await state.snapshot.close();
+    const { parts } = await digestRegion(region);
     const digests = Object.fromEntries(PARTS.map((part) => [part, parts[part].slice(0, 8)])) as Outcome["digests"];
     return { results: [...results], digests };
   };

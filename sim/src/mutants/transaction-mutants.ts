@@ -32,7 +32,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: "readsIgnoreIntents",
     file: "store/src/region/transactions/conflicts.ts",
-    find: "if (read.stale) return NOTHING;",
+    find: "if (read.stale || rule?.rows !== DATA) return NOTHING;",
     replace: "return NOTHING;",
     breaks: "a read misses a committed transaction whose intent is unresolved",
     caughtWithin: 100,
@@ -40,7 +40,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: "writesIgnoreIntents",
     file: "store/src/region/transactions/conflicts.ts",
-    find: "? ofKeys([command.key])",
+    find: "? ofKeys([key])",
     replace: "? NOTHING",
     breaks: "a single-key write changes a locked key",
     caughtWithin: 100,

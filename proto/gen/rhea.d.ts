@@ -3383,6 +3383,8 @@ export interface SnapshotChunk {
   end: boolean;
   totalHash: Uint8Array;
   transfer: number;
+  offersTotalCrc: boolean;
+  totalCrc: number;
 }
 export interface SnapshotChunkInit {
   readonly handshake?: HandshakeInit | null | undefined;
@@ -3396,6 +3398,8 @@ export interface SnapshotChunkInit {
   readonly end?: boolean | undefined;
   readonly totalHash?: Uint8Array | undefined;
   readonly transfer?: number | undefined;
+  readonly offersTotalCrc?: boolean | undefined;
+  readonly totalCrc?: number | undefined;
 }
 export declare const SnapshotChunk: MessageCodec<SnapshotChunk, SnapshotChunkInit>;
 export interface SnapshotFile {
@@ -3415,6 +3419,7 @@ export interface SnapshotReply {
   writtenBytes: number;
   done: boolean;
   resumes: boolean;
+  usesTotalCrc: boolean;
 }
 export interface SnapshotReplyInit {
   readonly accepted?: boolean | undefined;
@@ -3422,6 +3427,7 @@ export interface SnapshotReplyInit {
   readonly writtenBytes?: number | undefined;
   readonly done?: boolean | undefined;
   readonly resumes?: boolean | undefined;
+  readonly usesTotalCrc?: boolean | undefined;
 }
 export declare const SnapshotReply: MessageCodec<SnapshotReply, SnapshotReplyInit>;
 export interface CliPeer {

@@ -6327,6 +6327,8 @@ function readSnapshotChunk(r) {
   let $end = false;
   let $totalHash = NO_BYTES;
   let $transfer = 0;
+  let $offersTotalCrc = false;
+  let $totalCrc = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -6341,12 +6343,14 @@ function readSnapshotChunk(r) {
       case 72: $end = r.bool(); break;
       case 82: $totalHash = r.bytes(); break;
       case 88: $transfer = r.uint64(); break;
+      case 96: $offersTotalCrc = r.bool(); break;
+      case 104: $totalCrc = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash, transfer: $transfer };
+  return { handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash, transfer: $transfer, offersTotalCrc: $offersTotalCrc, totalCrc: $totalCrc };
 }
-function writeSnapshotChunk({ handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash, transfer: $transfer }, w = new Writer()) {
+function writeSnapshotChunk({ handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash, transfer: $transfer, offersTotalCrc: $offersTotalCrc, totalCrc: $totalCrc }, w = new Writer()) {
   if ($handshake != null) writeHandshake($handshake, w.uint32(10).fork()).ldelim();
   if ($header != null) writeRaftMessage($header, w.uint32(18).fork()).ldelim();
   if ($files != null) for (let i = 0; i < $files.length; i++) writeSnapshotFile($files[i], w.uint32(26).fork()).ldelim();
@@ -6358,6 +6362,8 @@ function writeSnapshotChunk({ handshake: $handshake, header: $header, files: $fi
   if ($end != null && $end !== false) w.uint32(72).bool($end);
   if ($totalHash != null && $totalHash.length > 0) w.uint32(82).bytes($totalHash);
   if ($transfer != null && $transfer !== 0) w.uint32(88).uint64($transfer);
+  if ($offersTotalCrc != null && $offersTotalCrc !== false) w.uint32(96).bool($offersTotalCrc);
+  if ($totalCrc != null && $totalCrc !== 0) w.uint32(104).uint32($totalCrc);
   return w;
 }
 export const SnapshotChunk = { encode: writeSnapshotChunk, decode: (bytes) => readSnapshotChunk(readerOf(bytes)) };
@@ -6391,6 +6397,7 @@ function readSnapshotReply(r) {
   let $writtenBytes = 0;
   let $done = false;
   let $resumes = false;
+  let $usesTotalCrc = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -6399,17 +6406,19 @@ function readSnapshotReply(r) {
       case 24: $writtenBytes = r.uint64(); break;
       case 32: $done = r.bool(); break;
       case 40: $resumes = r.bool(); break;
+      case 48: $usesTotalCrc = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done, resumes: $resumes };
+  return { accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done, resumes: $resumes, usesTotalCrc: $usesTotalCrc };
 }
-function writeSnapshotReply({ accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done, resumes: $resumes }, w = new Writer()) {
+function writeSnapshotReply({ accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done, resumes: $resumes, usesTotalCrc: $usesTotalCrc }, w = new Writer()) {
   if ($accepted != null && $accepted !== false) w.uint32(8).bool($accepted);
   if ($error != null) writeError($error, w.uint32(18).fork()).ldelim();
   if ($writtenBytes != null && $writtenBytes !== 0) w.uint32(24).uint64($writtenBytes);
   if ($done != null && $done !== false) w.uint32(32).bool($done);
   if ($resumes != null && $resumes !== false) w.uint32(40).bool($resumes);
+  if ($usesTotalCrc != null && $usesTotalCrc !== false) w.uint32(48).bool($usesTotalCrc);
   return w;
 }
 export const SnapshotReply = { encode: writeSnapshotReply, decode: (bytes) => readSnapshotReply(readerOf(bytes)) };

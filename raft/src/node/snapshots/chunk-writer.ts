@@ -1,7 +1,5 @@
-/**
- * Writes an incoming snapshot's chunks to a staging directory, verifying each chunk's CRC and the SHA-256 of the whole.
- */
-import { createHash } from "node:crypto";
+/** Writes an incoming snapshot's chunks to a staging directory, and verifies the checksum of the whole. */
+import { createHash, type Hash } from "node:crypto";
 import { crc32, RheaError, type DiskFile } from "@rhea/common";
 import type { SnapshotChunk } from "@rhea/proto";
 import type { SavedSnapshot } from "../api.js";
@@ -27,15 +25,22 @@ export class ChunkWriter {
   readonly #saved: SavedSnapshot;
   readonly #sizes: readonly number[];
   readonly #files: ReceivedFile[] = [];
-  readonly #hash = createHash("sha256");
+  /** In place of `#crc`, for a sender of release 0.2.0 or older. */
+  readonly #legacyHash: Hash | undefined;
+  #crc = 0;
   #name = "";
   #writtenBytes = 0;
   #syncedBytes = 0;
 
-  constructor(staging: SnapshotStaging, saved: SavedSnapshot, sizes: readonly number[]) {
+  constructor(staging: SnapshotStaging, saved: SavedSnapshot, sizes: readonly number[], usesTotalCrc: boolean) {
     this.#staging = staging;
     this.#saved = saved;
     this.#sizes = sizes;
+    this.#legacyHash = usesTotalCrc ? undefined : createHash("sha256");
+  }
+
+  get usesTotalCrc(): boolean {
+    return this.#legacyHash === undefined;
   }
 
   get totalBytes(): number {
@@ -60,18 +65,18 @@ export class ChunkWriter {
   }
 
   /** Writes what is new of a chunk: after a broken connection some bytes may come twice. */
-  async write({ fileIndex, offset, data, dataCrc }: SnapshotChunk): Promise<void> {
+  async write({ fileIndex, offset, data }: SnapshotChunk): Promise<void> {
     const target = this.#files[fileIndex];
     const where = `file ${fileIndex}, offset ${offset}`;
     if (target === undefined || target.start + offset > this.#writtenBytes || offset + data.length > target.size) {
       const what = `${data.length} bytes for ${where}, after ${this.#writtenBytes} of ${this.totalBytes} bytes`;
       throw new RheaError("INVALID_ARGUMENT", `a chunk of a snapshot is out of order: ${what}`);
     }
-    if (crc32(data) !== dataCrc) throw new RheaError("CORRUPTION", `a chunk of a snapshot is damaged: ${where}`);
     const known = this.#writtenBytes - target.start - offset;
     if (known >= data.length) return;
     const fresh = data.subarray(known);
-    this.#hash.update(fresh);
+    if (this.#legacyHash === undefined) this.#crc = crc32(fresh, this.#crc);
+    else this.#legacyHash.update(fresh);
     await target.file.write(offset + known, [fresh]);
     this.#writtenBytes += fresh.length;
     if (this.#writtenBytes - this.#syncedBytes < SYNC_BYTES) return;
@@ -80,8 +85,9 @@ export class ChunkWriter {
   }
 
   /** Checks that everything came and makes it durable. */
-  async seal(totalHash: Uint8Array): Promise<InstalledSnapshot> {
-    if (this.#writtenBytes !== this.totalBytes || Buffer.compare(this.#hash.digest(), totalHash) !== 0) {
+  async seal({ totalCrc, totalHash }: SnapshotChunk): Promise<InstalledSnapshot> {
+    const isIntact = this.#legacyHash?.digest().equals(totalHash) ?? this.#crc === totalCrc;
+    if (this.#writtenBytes !== this.totalBytes || !isIntact) {
       throw new RheaError("CORRUPTION", `a snapshot of ${this.#writtenBytes} bytes is incomplete or damaged`);
     }
     for (const { file } of this.#files) {

@@ -93,7 +93,7 @@ export class IncomingSnapshot {
     this.#resetTimeout();
     this.#queue(chunk.data.length);
     this.#enqueue(async () => {
-      if (chunk.end) return this.#deliver(chunk.totalHash);
+      if (chunk.end) return this.#deliver(chunk);
       await this.#options.writer.write(chunk);
       this.#queue(-chunk.data.length);
       this.#acknowledge(stream);
@@ -112,8 +112,8 @@ export class IncomingSnapshot {
       });
   }
 
-  async #deliver(totalHash: Uint8Array): Promise<void> {
-    const staged = await this.#options.writer.seal(totalHash);
+  async #deliver(end: SnapshotChunk): Promise<void> {
+    const staged = await this.#options.writer.seal(end);
     if (this.#state !== "receiving") return;
     this.#state = "delivered";
     this.#timer?.cancel();
@@ -122,7 +122,8 @@ export class IncomingSnapshot {
 
   #acknowledge(stream: ChunkStream): void {
     const { writer, mayResume } = this.#options;
-    if (stream === this.#stream) stream.send({ writtenBytes: writer.writtenBytes, resumes: mayResume });
+    const { writtenBytes, usesTotalCrc } = writer;
+    if (stream === this.#stream) stream.send({ writtenBytes, usesTotalCrc, resumes: mayResume });
   }
 
   #queue(bytes: number): void {

@@ -1,4 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
+import { crc32 } from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReplyInit } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import type { HostLimits } from "../api.js";
@@ -251,6 +252,30 @@ describe("raft host: a snapshot over connections that break", () => {
     await scene.untilCaughtUp();
     deepEqual([scene.saves, scene.loaded], [2, [2]]);
     ok(scene.to.lines.some((line) => line.includes("incomplete or damaged")));
+  });
+
+  it("computes one checksum if both ends know the total CRC", async () => {
+    await scene.start(2 * MIB);
+    const chunks: SnapshotChunkInit[] = [];
+    scene.onChunk = (chunk) => {
+      chunks.push(chunk);
+      return chunk;
+    };
+    await scene.addLearner();
+    await scene.untilCaughtUp();
+    deepEqual([scene.loaded, chunks.at(-2)?.dataCrc, chunks.at(-1)?.totalHash?.length], [[1], 0, 0]);
+  });
+
+  it("uses the checksums of release 0.2.0 if one end does not know the total CRC", async () => {
+    await scene.start(2 * MIB);
+    scene.onChunk = (chunk) => {
+      const data = Buffer.from(chunk.data ?? []);
+      equal(chunk.dataCrc, crc32(data));
+      return { ...chunk, data: scene.saves === 1 ? data.reverse() : data, offersTotalCrc: false, totalCrc: 0 };
+    };
+    await scene.addLearner();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.loaded], [2, [2]]);
   });
 
   it("removes what both ends hold when nothing has moved for long, and lets the log go @slow", async () => {

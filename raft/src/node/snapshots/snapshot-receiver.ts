@@ -36,6 +36,7 @@ interface TransferRequest {
   /** The same for all connections of one transfer, and for no other. */
   readonly key: string;
   readonly mayResume: boolean;
+  readonly offersTotalCrc: boolean;
   readonly handshake: Handshake;
   readonly header: RaftMessage;
   readonly saved: SavedSnapshot;
@@ -106,7 +107,8 @@ export class SnapshotReceiver {
     }
   }
 
-  #read({ handshake, header, files, transfer }: SnapshotChunk, caller: Caller | undefined): TransferRequest {
+  #read(chunk: SnapshotChunk, caller: Caller | undefined): TransferRequest {
+    const { handshake, header, files, transfer, offersTotalCrc } = chunk;
     if (handshake === null || header === null || header.snapshot === null) {
       throw new RheaError("INVALID_ARGUMENT", "a snapshot must begin with a handshake and a header");
     }
@@ -119,7 +121,7 @@ export class SnapshotReceiver {
     const number = transfer > 0 ? transfer : -++this.#unnumbered;
     const identity = JSON.stringify([senderBoot, number, header.groupId, header.toPeer, header.term, saved, sizes]);
     const key = createHash("sha256").update(identity).digest("base64");
-    return { key, mayResume: transfer > 0, handshake, header, saved, sizes };
+    return { key, mayResume: transfer > 0, offersTotalCrc, handshake, header, saved, sizes };
   }
 
   /**
@@ -143,11 +145,13 @@ export class SnapshotReceiver {
     return this.#begin(request);
   }
 
-  #begin({ key, mayResume, handshake: { storeId }, header, saved, sizes }: TransferRequest): IncomingSnapshot {
+  #begin(request: TransferRequest): IncomingSnapshot {
+    const { key, mayResume, offersTotalCrc, header, saved, sizes } = request;
+    const { storeId } = request.handshake;
     const { staging, handshaker, scheduler, logger } = this.#options;
     const incoming = new IncomingSnapshot({
       groupId: header.groupId,
-      writer: new ChunkWriter(staging, saved, sizes),
+      writer: new ChunkWriter(staging, saved, sizes, offersTotalCrc),
       mayResume,
       ready: handshaker.whenRecorded(storeId),
       scheduler,

@@ -2,7 +2,7 @@
  * The sending side of one resumable snapshot transfer. After a broken connection it continues from the receiver's
  * offset. `SnapshotSender` runs it.
  */
-import { createHash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
 import {
   crc32,
   errorFromWire,
@@ -66,9 +66,11 @@ interface Connection {
 export class Transfer {
   readonly #options: TransferOptions;
   readonly #totalBytes: number;
-  readonly #hash = createHash("sha256");
+  #crc = 0;
+  /** Release 0.2.0 needs this and a CRC of each chunk. Undefined once the receiver has said that it does not. */
+  #legacyHash: Hash | undefined = createHash("sha256");
   /**
-   * The length of the prefix of all files that `#hash` covers. Resent bytes must not be hashed again, and the receiver
+   * The length of the prefix of all files that `#crc` covers. Resent bytes must not be hashed again, and the receiver
    * may not resume beyond it, which would leave a gap in the hash.
    */
   #hashedBytes = 0;
@@ -135,7 +137,8 @@ export class Transfer {
       },
     });
     try {
-      stream.send({ ...first, files: files.map(({ name, size }) => ({ name, size })), totalBytes: this.#totalBytes });
+      const listing = files.map(({ name, size }) => ({ name, size }));
+      stream.send({ ...first, files: listing, totalBytes: this.#totalBytes, offersTotalCrc: true });
       if (this.#resumes) await this.#until(connection, () => connection.writtenBytes !== undefined);
       await this.#sendRest(connection, minWindowBytes);
       while (connection.outcome === undefined) await this.#awaitReply(connection);
@@ -162,22 +165,27 @@ export class Transfer {
         const data = await file.read(offset, length);
         if (data.length < length) throw new RheaError("CORRUPTION", `file ${name} of a snapshot has become shorter`);
         const end = start + offset + length;
-        if (end > this.#hashedBytes) this.#hash.update(data.subarray(this.#hashedBytes - start - offset));
-        this.#hashedBytes = Math.max(this.#hashedBytes, end);
+        if (end > this.#hashedBytes) this.#hash(data.subarray(this.#hashedBytes - start - offset));
         await this.#until(connection, () => end - written() <= windowBytes);
         if (isOver()) return;
         await this.#options.throttle(length);
-        connection.stream.send({ fileIndex, offset, data, dataCrc: crc32(data) });
+        connection.stream.send({ fileIndex, offset, data, dataCrc: this.#legacyHash && crc32(data) });
         offset += length;
       }
       start += size;
     }
-    if (!isOver()) connection.stream.send({ end: true, totalHash: this.#hash.copy().digest() });
+    if (!isOver()) connection.stream.send({ end: true, totalCrc: this.#crc, totalHash: this.#legacyHash?.copy().digest() });
+  }
+
+  #hash(data: Uint8Array): void {
+    this.#crc = crc32(data, this.#crc);
+    this.#legacyHash?.update(data);
+    this.#hashedBytes += data.length;
   }
 
   #onReply(
     connection: Connection,
-    { error: refusal, done, writtenBytes, resumes }: SnapshotReply,
+    { error: refusal, done, writtenBytes, resumes, usesTotalCrc }: SnapshotReply,
   ): Outcome | undefined {
     const { delivery, clock } = this.#options;
     if (refusal !== null) {
@@ -193,6 +201,7 @@ export class Transfer {
     if (writtenBytes < delivery.writtenBytes) this.#restarts++;
     if (writtenBytes > delivery.writtenBytes) this.#lastProgressMs = clock.monotonicMs();
     this.#resumes = resumes;
+    if (usesTotalCrc) this.#legacyHash = undefined;
     connection.writtenBytes = delivery.writtenBytes = writtenBytes;
     return undefined;
   }

@@ -3,10 +3,12 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { mock } from "node:test";
 import { createRandom } from "@rhea/testkit";
 import { inSlices, type KvEngine } from "../../kv/engine.js";
 import { openLevelKv } from "../leveldb-engine.js";
 import { readTable } from "../leveldb/table-reader.js";
+import { RowSamples } from "./row-samples.js";
 
 const MIB = 1 << 20;
 const ALL = { start: "", end: "" };
@@ -82,6 +84,20 @@ describe("the reclaimer", function () {
     await run(60);
     assert.ok(tableMiB() < 8, `${tableMiB()} MiB`);
     assert.deepEqual(await liveKeys(), keys("q", 256 * 44, 256 * 48));
+  });
+
+  it("searches scattered dead rows again only after a change @slow", async () => {
+    await open();
+    await load("a", 24);
+    await kv.reclaim("", "");
+    await write(keys("a", 0, 256 * 24).filter((_, at) => at % 6 === 0));
+    await run(60);
+    const { mock: listings } = mock.getter(RowSamples.prototype, "ofTables");
+    await run(60).finally(() => listings.restore());
+    assert.ok(listings.callCount() < 10, `${listings.callCount()} times`);
+    await write(keys("a", 0, 256 * 24));
+    await run(60);
+    assert.ok(tableMiB() < 4, `${tableMiB()} MiB`);
   });
 
   for (const [what, value] of [

@@ -73,6 +73,8 @@ export class LevelReclaimer implements Reclaimer {
   #writesSinceScanCheck = 0;
   #deletesSinceFlush = 0;
   #deadBytes = 0;
+  /** The inputs of the last search for space that found nothing. */
+  #fruitlessSearch = "";
   #compactions = 0;
   #failure: RheaError | undefined;
   #running: Promise<void> | undefined;
@@ -161,6 +163,14 @@ export class LevelReclaimer implements Reclaimer {
   }
 
   #pickForSpace(isShort: boolean): Piece | undefined {
+    const inputs = [this.#samples.version, this.#deadBytes, isShort, this.#nowMs < this.#dueMs.smallPiece].join();
+    if (inputs === this.#fruitlessSearch) return undefined;
+    const piece = this.#searchForSpace(isShort);
+    if (piece === undefined) this.#fruitlessSearch = inputs;
+    return piece;
+  }
+
+  #searchForSpace(isShort: boolean): Piece | undefined {
     const { intervalBytes } = this.#samples;
     // A few dead samples in a row can be chance.
     const minBytes = isShort ? intervalBytes : Math.max(MIB, 4 * intervalBytes);

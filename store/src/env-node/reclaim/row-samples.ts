@@ -47,8 +47,12 @@ export class RowSamples {
   /** Invariant: it has exactly the samples of `#tables` and `#recent`. */
   readonly #byKey = new Map<string, Set<RowSample>>();
   #writesToSkip = 0;
+  /** The tables at the last complete refresh. */
+  #listing = "";
   /** The size of all tables at the last refresh. */
   tableBytes = 0;
+  /** Rises whenever a sample of a table is added, removed or changed. */
+  version = 0;
 
   constructor(database: Database, rng: Rng) {
     this.#database = database;
@@ -75,7 +79,7 @@ export class RowSamples {
   /** Call it for every written row. A null value is a delete. */
   onWritten(key: string, value: Uint8Array | null): void {
     const older = this.#byKey.get(key);
-    if (older !== undefined) for (const sample of older) sample.newestBytes = rowBytesOf(key, value);
+    if (older !== undefined) for (const sample of older) this.#setNewest(sample, rowBytesOf(key, value));
     if (this.#writesToSkip-- > 0) return;
     // A fixed stride could always hit the same row of similar batches.
     this.#writesToSkip = this.#rng.int(2 * WRITES_PER_SAMPLE - 1);
@@ -94,12 +98,15 @@ export class RowSamples {
     const isDead = ({ key, newestBytes }: RowSample): boolean =>
       newestBytes !== undefined && isInRange(key, start, end);
     for (const sample of this.recent.filter(isDead)) this.#remove(sample);
-    for (const sample of this.ofTables.filter(isDead)) sample.newestBytes = undefined;
+    for (const sample of this.ofTables.filter(isDead)) this.#setNewest(sample, undefined);
   }
 
   /** Samples the new tables, and forgets those that are gone. Calls must not overlap. */
   async refresh(signal: AbortSignal): Promise<void> {
-    const tables = new Map(parseTables(this.#database.describeTables()).map((table) => [table.fileNumber, table]));
+    const listing = this.#database.describeTables();
+    if (listing === this.#listing) return;
+    this.version++;
+    const tables = new Map(parseTables(listing).map((table) => [table.fileNumber, table]));
     this.tableBytes = [...tables.values()].reduce((sum, { bytes }) => sum + bytes, 0);
     for (const [fileNumber, known] of this.#tables) {
       const isAtScale = Math.abs(Math.log2(known.intervalBytes / this.intervalBytes)) <= 1;
@@ -112,6 +119,12 @@ export class RowSamples {
       signal.throwIfAborted();
       await this.#sample(table);
     }
+    this.#listing = listing;
+  }
+
+  #setNewest(sample: RowSample, newestBytes: number | undefined): void {
+    if (sample.table !== undefined && sample.newestBytes !== newestBytes) this.version++;
+    sample.newestBytes = newestBytes;
   }
 
   async #sample(table: Table): Promise<void> {

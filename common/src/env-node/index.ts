@@ -12,3 +12,4 @@ export { listenOn } from "./listen.js";
 export { expandHome, readTextFile, readUserFile } from "./user-files.js";
 export { freeGradually } from "./free-gradually.js";
 export { openAuditLog, type ProcessAuditLog } from "./audit-log.js";
+export { maxOpenFiles } from "./open-files.js";

@@ -2,12 +2,11 @@
  * A store's listeners for etcd clients: the shared port and keyspaces' dedicated ports. It authenticates, limits and
  * drains their connections.
  */
-import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
 import { EMPTY_BYTES, RheaError, rateLimitedLogger, auditAddressOf } from "@rhea/common";
 import type { AuditEvent, AuditLog, Logger, TimerHandle, TlsFiles } from "@rhea/common";
-import { listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { listenOn, maxOpenFiles, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { ConnectionLimit } from "@rhea/rpc";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import { auditedSession } from "../audit/audited-session.js";
@@ -84,9 +83,7 @@ interface Client {
 
 /** Leaves half of the process's file descriptors to its disk and its other ports. */
 function maxConnections(): number {
-  if (process.platform !== "linux") return CONNECTIONS;
-  const files = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1];
-  return Math.max(UNAUTHENTICATED.connections + 64, Math.min(CONNECTIONS, Number(files ?? Infinity) / 2));
+  return Math.max(UNAUTHENTICATED.connections + 64, Math.min(CONNECTIONS, (maxOpenFiles() ?? Infinity) / 2));
 }
 
 class Port {

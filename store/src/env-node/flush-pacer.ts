@@ -10,7 +10,6 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freeGradually } from "@rhea/common/env-node";
 import { newestFile } from "./leveldb/files.js";
-import { HeldTables } from "./leveldb/held-tables.js";
 
 /**
  * The raft log's fsync waits for whatever LevelDB has written since the last step. Listing a large store's tables costs
@@ -38,7 +37,6 @@ async function syncInSteps(table: FileHandle, steps: number): Promise<void> {
 
 export class FlushPacer {
   readonly #directory: string;
-  readonly #tables = new HeldTables();
   #log: Log | undefined;
   #running: Promise<void> | undefined;
   #isEnabled = process.platform === "linux";
@@ -54,17 +52,15 @@ export class FlushPacer {
       .finally(() => (this.#running = undefined)));
   }
 
-  /** Stops holding the disk space of the log and of deleted tables, until the next check. */
+  /** Stops holding the disk space of the log, until the next check. */
   async release(): Promise<void> {
     await this.#running;
     await this.#closeLog();
-    await this.#tables.releaseDeleted();
   }
 
   async close(): Promise<void> {
     this.#isEnabled = false;
     await this.release();
-    await this.#tables.close();
   }
 
   async #run(): Promise<void> {
@@ -93,10 +89,11 @@ export class FlushPacer {
     for (let listing = 0; listing < MAX_LISTINGS && this.#isEnabled; listing++) {
       const names = await readdir(this.#directory);
       const name = newestFile(names, ".ldb");
-      const table = name === undefined ? undefined : await this.#tables.hold(join(this.#directory, name));
       if (!names.includes(log.name)) return;
-      if (table === undefined) await sleep(SYNC.stepMs * SYNC.stepsPerListing);
-      else await syncInSteps(table, Math.max(SYNC.stepsPerListing, names.length / SYNC.namesPerStep));
+      const steps = Math.max(SYNC.stepsPerListing, names.length / SYNC.namesPerStep);
+      const table = name === undefined ? undefined : await open(join(this.#directory, name), "r");
+      if (table === undefined) await sleep(SYNC.stepMs * steps);
+      else await syncInSteps(table, steps).finally(() => table.close());
     }
   }
 

@@ -29,6 +29,26 @@ describe("leveldb engine", () => {
     assert.equal(Math.round(largest / 2 ** 20), 2);
   });
 
+  it("counts level 0 a few times for each write buffer, and reports little headroom once it fills", async () => {
+    const engine = await openLevelKv({ directory: inFolder(), writeBufferBytes: 1 << 20 });
+    const write = (bytes: number) => {
+      const batch = engine.batch();
+      batch.put("k", Buffer.alloc(bytes));
+      return engine.write(batch);
+    };
+    const { mock: counts } = mock.method(ClassicLevel.prototype, "getProperty");
+    try {
+      for (let i = 0; i < 10; i++) await write(100);
+      assert.deepEqual([engine.headroomBytes?.(), counts.callCount()], [Infinity, 1]);
+      counts.mockImplementation(() => "9");
+      await write(128 << 10);
+      assert.equal(engine.headroomBytes?.(), 2 << 20);
+    } finally {
+      counts.restore();
+      await engine.close();
+    }
+  });
+
   it("leaves threads for the disk while many iterators scan over deleted keys @slow", async () => {
     const directory = inFolder();
     const engine = await openLevelKv({ directory });

@@ -3,7 +3,7 @@
  * batch is synced. See docs/internals/storage-engine.md.
  */
 import { RheaError, type KeyRange } from "@rhea/common";
-import { nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { maxOpenFiles, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { createYielder } from "../base/time-slices.js";
 import {
   LARGE_ROW_BYTES,
@@ -25,6 +25,7 @@ import { FlushPacer } from "./flush-pacer.js";
 import type { DatabaseBatch } from "./leveldb/batch.js";
 import type { Database } from "./leveldb/database.js";
 import { openError, writeError } from "./leveldb/errors.js";
+import { HeldFiles } from "./leveldb/held-files.js";
 import { openRepaired, type RepairListener } from "./leveldb/repair.js";
 import { prepareSpills } from "./leveldb/spill.js";
 import { GET_THREADS } from "./leveldb/threads.js";
@@ -62,6 +63,13 @@ const WRITE_BUFFER_BYTES = 64 * MIB;
 const WRITE_THROUGH_BYTES = 512;
 /** LevelDB starts a compaction at 4 tables in level 0, and stops all writes at 12. The last is for light writers. */
 const LEVEL_0_TABLES = { behind: 8, full: 11 } as const;
+/**
+ * Counting them takes LevelDB's mutex. They rise by one for each write buffer, and that they fall matters only while
+ * the engine is behind.
+ */
+const LEVEL_0_RECOUNT = { writeBufferRatio: 1 / 8, whileBehindMs: 250 } as const;
+/** Of the process's file descriptors. LevelDB takes up to a fifth, and the etcd port half. */
+const HELD_FILES_RATIO = 1 / 8;
 
 /**
  * Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open,
@@ -128,12 +136,13 @@ class LevelKv implements KvEngine {
   readonly #rows: RowCache;
   readonly #undo: UndoLog;
   readonly #pacer: FlushPacer;
+  readonly #heldFiles: HeldFiles;
   readonly #prefetcher: Prefetcher;
   readonly writeBufferBytes: number;
   readonly reclaimer: LevelReclaimer;
   #writing: LevelBatch | undefined;
-  /** As of the last batch. */
-  #level0Tables = 0;
+  /** The last count, with the time and the size of the log then. */
+  #level0 = { tables: 0, atMs: 0, logBytes: Infinity };
 
   constructor(database: Database, options: LevelKvOptions, rows: RowCache, openSpill: () => Promise<ScratchStore>) {
     this.#database = database;
@@ -145,14 +154,14 @@ class LevelKv implements KvEngine {
       createYielder: () => createYielder(nodeClock, nodeScheduler),
     });
     this.#pacer = new FlushPacer(options.directory);
+    this.#heldFiles = new HeldFiles(options.directory, Math.floor(HELD_FILES_RATIO * (maxOpenFiles() ?? 0)));
     this.writeBufferBytes = options.writeBufferBytes ?? WRITE_BUFFER_BYTES;
     this.reclaimer = new LevelReclaimer({
       ...(options.reclaimerEnv ?? { clock: nodeClock, disk: nodeDisk, rng: nodeRng }),
       database,
       writeBufferBytes: this.writeBufferBytes,
       compact: ({ start, end }) => this.reclaim(start, end),
-      isBehind: () =>
-        this.#level0Tables >= LEVEL_0_TABLES.behind && database.countLevel0Tables() >= LEVEL_0_TABLES.behind,
+      isBehind: () => this.headroomBytes() < Infinity,
     });
     this.#prefetcher = new Prefetcher({
       concurrency: GET_THREADS,
@@ -183,7 +192,11 @@ class LevelKv implements KvEngine {
 
   headroomBytes(): number {
     const { behind, full } = LEVEL_0_TABLES;
-    return this.#level0Tables < behind ? Infinity : (full - this.#level0Tables) * this.writeBufferBytes;
+    const isStale =
+      this.#level0.tables >= behind && nodeClock.monotonicMs() > this.#level0.atMs + LEVEL_0_RECOUNT.whileBehindMs;
+    if (isStale) this.#countLevel0();
+    const { tables } = this.#level0;
+    return tables < behind ? Infinity : (full - tables) * this.writeBufferBytes;
   }
 
   batch(): KvBatch {
@@ -227,12 +240,13 @@ class LevelKv implements KvEngine {
       await this.#database.compact(start, end, () => void this.#pacer.check());
     } finally {
       await this.#pacer.release();
+      await this.#heldFiles.refresh();
     }
   }
 
   async close(): Promise<void> {
     await this.reclaimer.close();
-    await Promise.all([this.#database.close(), this.#pacer.close()]);
+    await Promise.all([this.#database.close(), this.#pacer.close(), this.#heldFiles.close()]);
     this.#rows.clear();
     await this.#undo.close();
   }
@@ -248,13 +262,20 @@ class LevelKv implements KvEngine {
     try {
       await this.#undo.record(batch.keys, { ...before, get }, commit);
       this.#onWritten(batch);
-      this.#level0Tables = this.#database.countLevel0Tables();
+      const grownBytes = this.#database.logBytes - this.#level0.logBytes;
+      if (grownBytes <= 0 || grownBytes >= LEVEL_0_RECOUNT.writeBufferRatio * this.writeBufferBytes)
+        this.#countLevel0();
     } catch (error) {
       this.#rows.clear();
       throw error;
     } finally {
       this.#writing = undefined;
     }
+  }
+
+  #countLevel0(): void {
+    const { logBytes } = this.#database;
+    this.#level0 = { tables: this.#database.countLevel0Tables(), atMs: nodeClock.monotonicMs(), logBytes };
   }
 
   #onWritten({ keys, values }: LevelBatch): void {

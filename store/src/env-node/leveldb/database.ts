@@ -93,9 +93,9 @@ export class Database implements KvView {
     return this.#logs.bytes;
   }
 
-  /** The number of flushed memtables that wait for a compaction. */
+  /** The number of flushed memtables that wait for a compaction; 0 after a close. */
   countLevel0Tables(): number {
-    return Number(this.#level.getProperty("leveldb.num-files-at-level0"));
+    return this.#level.status === "open" ? Number(this.#level.getProperty("leveldb.num-files-at-level0")) : 0;
   }
 
   /**

@@ -36,6 +36,8 @@ import { IntentIndex } from "./transactions/intent-index.js";
  * space than that.
  */
 const ENGINE_COPIES = 2;
+/** Installs decode rows while the engine writes earlier ones, until the overlay holds this much. */
+const MAX_BUFFERED_BYTES = 4 << 20;
 
 /**
  * Loads the staged files; resolves when the new state is durable in the engine. Files that do not match their manifest
@@ -201,9 +203,11 @@ async function ingest(
       }
     }
     overlay.attributeTo(regionId);
-    await overlay.flush();
+    overlay.scheduleFlush();
+    if (overlay.bytes >= MAX_BUFFERED_BYTES || overlay.isBehind) await overlay.flush();
     await maybeYield();
   }
+  await overlay.flush();
   return { sessions, intents, indexer };
 }
 
@@ -215,10 +219,12 @@ export async function* readRows(
   file: DiskFile,
 ): AsyncGenerator<JournalOperation[]> {
   let at = 0;
+  let header = await file.read(at, HEADER_BYTES);
   for (let n = 1; n <= frames; n++) {
-    const header = await file.read(at, HEADER_BYTES);
-    const length = frameLength(header);
-    const frame = length === undefined ? undefined : decodeFrame(await file.read(at, length), 0);
+    const length = frameLength(header) ?? 0;
+    const withNextHeader = await file.read(at, length + HEADER_BYTES);
+    const frame = decodeFrame(withNextHeader, 0);
+    header = withNextHeader.subarray(length);
     if (frame?.sequence !== n)
       throw snapshotDamaged(descriptor.regionId, SNAPSHOT_FILES.data, `frame ${n} at byte ${at} is damaged`);
     yield frame.operations;

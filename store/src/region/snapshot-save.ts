@@ -22,7 +22,7 @@ import {
 /** Bytes of a frame. */
 const FRAME_BYTES = 512 << 10;
 
-/** Saves into `directory`, fsynced. What is applied at the call is in it. */
+/** Saves what is applied at the call into `directory`. It is not synced, because a restart discards it. */
 export async function saveSnapshot(region: Region, directory: string): Promise<SavedSnapshot> {
   const { context, regionId } = region;
   let work = region.exclusive;
@@ -42,7 +42,7 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
   const { descriptor, confState, applied, snapshot } = state;
   try {
     const spend = context.diskReservations.watch(directory, minFreeBytes(context.limits.reserveBytes));
-    await writeSnapshot(context.env, snapshot, state, directory, spend);
+    await writeSnapshot(context.env, snapshot, state, directory, { spend, sync: false });
     return {
       index: applied.index,
       term: applied.term,
@@ -56,20 +56,20 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
 }
 
 /**
- * Writes the files of a region's state into `directory`, which is there; durable when resolved. Yields for the event
- * loop. `spend` is called before this many bytes more are written, and may reject.
+ * Writes the files of a region's state into `directory`, which is there; with `sync`, durable when resolved. Yields for
+ * the event loop. `spend` is called before this many bytes more are written, and may reject.
  */
 export async function writeSnapshot(
   env: StoreEnvironment,
   snapshot: KvSnapshot,
   state: ReplicatedState & Pick<SnapshotManifest, "isHalfDeleted">,
   directory: string,
-  spend: (bytes: number) => Promise<void>,
+  { spend, sync }: { readonly spend: (bytes: number) => Promise<void>; readonly sync: boolean },
 ): Promise<void> {
   const { disk } = env;
   const { descriptor, confState, applied, isHalfDeleted } = state;
   const changes = changesToSend(snapshot, descriptor, state.recording);
-  const data = await writeFile(disk, `${directory}/${SNAPSHOT_FILES.data}`, (file) =>
+  const data = await writeFile(disk, `${directory}/${SNAPSHOT_FILES.data}`, sync, (file) =>
     writeRows(env, rowsOf(snapshot, state, changes?.rows), file, spend),
   );
   const manifest = {
@@ -82,16 +82,23 @@ export async function writeSnapshot(
     changes: changes?.sent,
     ...data,
   };
-  await writeFile(disk, `${directory}/${SNAPSHOT_FILES.manifest}`, (file) => file.write(0, [encodeManifest(manifest)]));
-  await disk.syncDir(directory);
+  await writeFile(disk, `${directory}/${SNAPSHOT_FILES.manifest}`, sync, (file) =>
+    file.write(0, [encodeManifest(manifest)]),
+  );
+  if (sync) await disk.syncDir(directory);
 }
 
-async function writeFile<T>(disk: Disk, path: string, write: (file: DiskFile) => Promise<T>): Promise<T> {
+async function writeFile<T>(
+  disk: Disk,
+  path: string,
+  sync: boolean,
+  write: (file: DiskFile) => Promise<T>,
+): Promise<T> {
   await disk.remove(path);
   const file = await disk.open(path, { create: true, exclusive: true });
   try {
     const result = await write(file);
-    await file.datasync();
+    if (sync) await file.datasync();
     return result;
   } finally {
     await file.close();

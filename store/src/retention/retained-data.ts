@@ -362,7 +362,7 @@ export class RetainedData {
     try {
       const { descriptor, confState, applied } = record;
       const state = { descriptor, confState, applied, sessions: retainedSessionRange(id) };
-      await writeSnapshot(env, snapshot, state, own, diskReservations.watch(own, reserveBytes));
+      await writeSnapshot(env, snapshot, state, own, { spend: diskReservations.watch(own, reserveBytes), sync: true });
     } finally {
       await snapshot.close();
     }

@@ -174,7 +174,8 @@ export class Transfer {
       }
       start += size;
     }
-    if (!isOver()) connection.stream.send({ end: true, totalCrc: this.#crc, totalHash: this.#legacyHash?.copy().digest() });
+    if (!isOver())
+      connection.stream.send({ end: true, totalCrc: this.#crc, totalHash: this.#legacyHash?.copy().digest() });
   }
 
   #hash(data: Uint8Array): void {

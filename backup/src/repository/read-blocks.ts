@@ -36,15 +36,21 @@ export function sliceBlock(content: Buffer, { offset, bytes }: BlockRef): Buffer
   return content.subarray(offset, offset + bytes);
 }
 
+interface ReadOptions {
+  /** This process has compared the objects with their SHA-256 before, so their own CRC or tag is enough. */
+  readonly isReread?: boolean;
+}
+
 /** Yields each request with the content of its object. */
 export function readObjects<T extends { readonly object: ObjectRef }>(
   repository: Repository,
   requests: Iterable<T>,
+  { isReread = false }: ReadOptions = {},
 ): AsyncIterable<readonly [T, Buffer]> {
   const load = async (request: T) => {
     const { name, sha256 } = request.object;
     const content = await readObject(repository, name);
-    if (objectRef(name, content).sha256 !== sha256)
+    if (!isReread && objectRef(name, content).sha256 !== sha256)
       throw corruptObject(name, "does not match the SHA-256 in its manifest");
     return [request, content] as const;
   };
@@ -53,14 +59,18 @@ export function readObjects<T extends { readonly object: ObjectRef }>(
 }
 
 /** Yields blocks in the given order. Consecutive blocks of one object share a read. */
-export async function* readBlocks(repository: Repository, blocks: readonly BlockRef[]): AsyncGenerator<Buffer> {
+export async function* readBlocks(
+  repository: Repository,
+  blocks: readonly BlockRef[],
+  options?: ReadOptions,
+): AsyncGenerator<Buffer> {
   const runs: { object: ObjectRef; blocks: BlockRef[] }[] = [];
   for (const block of blocks) {
     const last = runs.at(-1);
     if (last?.object.name === block.object.name) last.blocks.push(block);
     else runs.push({ object: block.object, blocks: [block] });
   }
-  for await (const [run, content] of readObjects(repository, runs))
+  for await (const [run, content] of readObjects(repository, runs, options))
     for (const block of run.blocks) yield sliceBlock(content, block);
 }
 

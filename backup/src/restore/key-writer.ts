@@ -6,8 +6,9 @@ import type { RheaClient } from "@rhea/client";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { MaterializedRow } from "./materialize.js";
 
-const COMMAND = { rows: 1_024, bytes: 256 << 10 };
-const IN_FLIGHT = { commands: 1_024, bytes: 2 << 20 };
+const COMMAND = { rows: 1_024, bytes: 1 << 20 };
+/** The bytes match the largest window of a connection. */
+const IN_FLIGHT = { commands: 1_024, bytes: 4 << 20 };
 /** Makes small rows count for the memory and work that they take. */
 const ROW_OVERHEAD = 128;
 

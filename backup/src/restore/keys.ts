@@ -25,7 +25,7 @@ export interface KeyDifference {
 
 export const noKeys = (): KeyCounts => ({ added: 0, changed: 0, deleted: 0, unchanged: 0, kept: 0 });
 
-const PAGE = { rows: 2_048, bytes: 1 << 20 };
+const PAGE = { rows: 10_000, bytes: 1 << 20 };
 /** Covers the time between reading the clock and reading a key. */
 const TTL_TOLERANCE_MS = 5_000;
 

@@ -2,7 +2,7 @@
  * Loads the etcd keyspaces of a restore plan into the target cluster. Each is created in the loading state, in which it
  * refuses clients, and opens only after all are filled. An interrupted restore thus never serves partial data.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, TaskQueue } from "@rhea/common";
 import { fillKeyspace } from "@rhea/etcd/files";
 import { DEFAULT_KEYSPACE, KEYSPACE_SETTINGS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
 import { MIN_REVISION_STEP, type KeyspaceCreation, type KeyspaceStep } from "./keyspaces.js";
@@ -12,6 +12,8 @@ import { hasData } from "./target.js";
 const POLL_MS = 100;
 const DELETION_TIMEOUT_MS = 30 * 60_000;
 const CREATE_ATTEMPTS = 5;
+/** Each keyspace has its own stores, and the creation of a small one is mostly waiting. */
+const CONCURRENT_LOADS = 4;
 
 type Load = NonNullable<KeyspaceStep["load"]>;
 
@@ -20,7 +22,6 @@ export async function restoreKeyspaces(
   dependencies: RestoreDependencies,
   steps: readonly KeyspaceStep[],
 ): Promise<void> {
-  const loaded: { info: KeyspaceInfo; revision: number }[] = [];
   for (const step of steps) {
     const { load, placeholder } = step;
     if (placeholder !== undefined) {
@@ -29,24 +30,30 @@ export async function restoreKeyspaces(
       // `replaced`.
       if (live.replaced === null && placeholder.isAtomic)
         await createForLoading(dependencies, { ...step, live }, placeholder);
-      continue;
-    }
-    if (load === undefined) {
-      await deleteAndWait(dependencies, await describeExisting(dependencies, step));
-      continue;
-    }
-    const info = await createForLoading(dependencies, step, load);
-    await fill(dependencies, info, load).catch(async (error: unknown) => {
-      // After a failed load, delete only a keyspace that is entirely new. A replacement must stay closed because it
-      // holds its predecessor's revision, and `default` because a client would create it again, empty.
-      const isRemovable = step.live === undefined && info.replaced === null && info.name !== DEFAULT_KEYSPACE;
-      if (isRemovable) await Promise.allSettled([dependencies.client.admin.keyspaces.delete(info)]);
-      throw error;
-    });
-    // A replaced keyspace may have taken writes since the plan was made, and its revision must not go back.
-    loaded.push({ info, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) });
+    } else if (load === undefined) await deleteAndWait(dependencies, await describeExisting(dependencies, step));
   }
-  for (const { info, revision } of loaded) await dependencies.client.admin.keyspaces.open(info, revision);
+  const queue = new TaskQueue({ concurrency: CONCURRENT_LOADS, failsFast: true });
+  const loads = steps.flatMap(({ load, ...step }) =>
+    load ? queue.run(() => createAndFill(dependencies, step, load)) : [],
+  );
+  // No load may outlast a failure, after which the caller closes the source.
+  await Promise.allSettled(loads);
+  for (const { info, revision } of await Promise.all(loads))
+    await dependencies.client.admin.keyspaces.open(info, revision);
+}
+
+/** Returns the keyspace, and the revision at which to open it. */
+async function createAndFill(dependencies: RestoreDependencies, step: KeyspaceStep, load: Load) {
+  const info = await createForLoading(dependencies, step, load);
+  await fill(dependencies, info, load).catch(async (error: unknown) => {
+    // After a failed load, delete only a keyspace that is entirely new. A replacement must stay closed because it
+    // holds its predecessor's revision, and `default` because a client would create it again, empty.
+    const isRemovable = step.live === undefined && info.replaced === null && info.name !== DEFAULT_KEYSPACE;
+    if (isRemovable) await Promise.allSettled([dependencies.client.admin.keyspaces.delete(info)]);
+    throw error;
+  });
+  // A replaced keyspace may have taken writes since the plan was made, and its revision must not go back.
+  return { info, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) };
 }
 
 /** Looks up the keyspace that now has the step's name. Throws if the plan did not allow for losing its data. */

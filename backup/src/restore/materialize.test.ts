@@ -172,3 +172,15 @@ describe("folding a point with transactions in flight", () => {
     });
   });
 });
+
+describe("a materialized point's second read", () => {
+  it("notices an object that was damaged after the check", async () => {
+    const copy: Put[] = [{ kind: "put", key: "da", value: Buffer.from("intact"), expiresAtMs: Infinity }];
+    const { repository, point } = await archive({ copy, shared: [], left: [], right: [] });
+    const materialized = await materializePoint(repository, point);
+    const stored = Buffer.from((await repository.store.get("data/0")) ?? []);
+    stored.write("broken", stored.indexOf("intact"));
+    await repository.store.put("data/0", stored);
+    await assert.rejects(materialized.rows("d")[Symbol.asyncIterator]().next(), { code: "CORRUPTION" });
+  });
+});

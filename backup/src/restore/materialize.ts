@@ -198,7 +198,7 @@ function copyLayer(repository: Repository, unsorted: readonly CopySpan[]): Layer
       const needed = overlapping(spans, range);
       const blocks = needed.map(({ block }) => block);
       let index = 0;
-      for await (const bytes of readBlocks(repository, blocks)) {
+      for await (const bytes of readBlocks(repository, blocks, { isReread: true })) {
         const span = needed[index++];
         const clip = span && intersectionOf(span, range);
         if (clip !== undefined) yield changesIn(decodeRowBlock(bytes), clip);

@@ -5,6 +5,7 @@
  */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import {
   applyRestore,
   cutSource,
@@ -49,6 +50,10 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   const bootstrap = bootstrapOf(flags);
   const { scope } = request;
   const repository = await openRepositoryStorage(cli, flags.from, flags);
+  // Dead buffers count as growth until they are swept, so with a small heap V8 would spend half of the CPU time on full
+  // collections.
+  setFlagsFromString("--heap-growing-percent=100");
+  setFlagsFromString("--no-concurrent-array-buffer-sweeping");
   const atMs = flags.at === undefined ? undefined : await parseAt(repository, flags.at, Date.now());
   const forRestore = scope.kind === "cluster";
   const target = await inspectTarget(await context.anotherClient({ forRestore }), scope);

@@ -5,7 +5,8 @@ import { SNAPSHOTS_LEVEL } from "@rhea/proto";
 import { warn } from "../diagnostics.js";
 import type { CommandContext } from "./context.js";
 
-const PAGE_ROWS = 1_000;
+/** Each page takes a round trip. Stores also end a page at 1 MiB. */
+const PAGE_ROWS = 10_000;
 /** A scan up to this limit is read whole, which involves only the regions that it needs. */
 const SHORT_ROWS = 100;
 

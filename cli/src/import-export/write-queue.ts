@@ -14,7 +14,7 @@ import type { ImportRecord } from "./record.js";
 /** A store applies up to 1,024 keys in one step. */
 const BATCH = { records: 1_024, bytes: 256 << 10 };
 /** Also bounds how long other clients' writes wait behind the import's. */
-const MAX_QUEUED_BYTES = 2 << 20;
+const MAX_QUEUED_BYTES = 4 << 20;
 /** Makes small records count for the memory and work that they take. */
 const RECORD_OVERHEAD_BYTES = 128;
 

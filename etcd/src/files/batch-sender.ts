@@ -3,11 +3,11 @@
  * Batches may be applied in any order, so call `flush` before sending rows that depend on earlier ones.
  */
 import { RheaError } from "@rhea/common";
-import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS } from "@rhea/proto";
+import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { quoteKey } from "../state/load-checks.js";
 
-const BATCH_BYTES = 512 << 10;
+const BATCH_BYTES = 1 << 20;
 const MAX_IN_FLIGHT = 4;
 /**
  * Holds the largest value, and must fit in one Manage request, which allows 512 KiB more. It is independent of the
@@ -17,7 +17,7 @@ export const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10)
 
 /** Throws VALUE_TOO_LARGE. */
 export function encodeKey(keyValue: KeyValue): Uint8Array {
-  const row = KeyValue.encode(keyValue).finish();
+  const row = toBytes(KeyValue, keyValue);
   if (row.length < MAX_ROW_BYTES) return row;
   const what = `key ${quoteKey(keyValue.key)} has ${row.length} bytes with its value`;
   throw new RheaError(

@@ -136,6 +136,30 @@ async function countersOf(kv: RheaClient): Promise<number[]> {
 describe("a restore", function () {
   this.timeout(120_000);
 
+  it("loads four keyspaces at a time @slow", async () => {
+    const repository = newRepository();
+    const [source, target] = [await start(repository), await start(repository)];
+    const names = ["a", "b", "c", "d", "e", "f"];
+    await source.run(async () => {
+      for (const name of names) await createKeyspace(source.kv, name);
+      await source.backup();
+    });
+    const { admin } = target.restorer;
+    const creations = { running: 0, peak: 0 };
+    const create: typeof admin.keyspaces.create = (...args) => {
+      creations.peak = Math.max(creations.peak, ++creations.running);
+      return admin.keyspaces.create(...args).finally(() => creations.running--);
+    };
+    await target.run(async () => {
+      await target.restore({}, { ...target.restorer, admin: { ...admin, keyspaces: { ...admin.keyspaces, create } } });
+      for (const name of names) {
+        const info = await target.kv.admin.keyspaces.describe(name);
+        assert.deepEqual([info?.state, info?.keys], [KeyspaceState.KEYSPACE_SERVING, 1]);
+      }
+    });
+    assert.equal(creations.peak, 4);
+  });
+
   it("can be run again after dying at each step, and keeps clients out until then @slow", async () => {
     const repository = newRepository();
     const [source, target] = [await start(repository), await start(repository)];

@@ -1,8 +1,8 @@
 /** `npm run bench -- large-data`: what a small application notices while its cluster grows to millions of keys. */
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { buildAt } from "./backup/programs.js";
 import { withLoadProgram } from "./etcd/load-program.js";
 import { etcdOf, type System } from "./etcd/subjects.js";
 import { withCluster } from "./kv/subject.js";
@@ -10,7 +10,7 @@ import { DEFAULT_TIMEOUT, type Application } from "./large/application.js";
 import { diskMiB, storesOf, sum } from "./large/monitor.js";
 import { BULK_RANGE, MIB } from "./large/rows.js";
 import { atLeast, atMost, attempt, withScenario, type Scenario } from "./large/scenario.js";
-import { refuse, say, sayMachine, wholeNumber } from "./report.js";
+import { say, sayMachine, wholeNumber } from "./report.js";
 
 const { values: flags } = parseArgs({
   options: {
@@ -21,6 +21,7 @@ const { values: flags } = parseArgs({
     settle: { type: "string", default: "60" },
     etcd: { type: "string" },
     baseline: { type: "string" },
+    "load-only": { type: "boolean", default: false },
     "skip-current": { type: "boolean", default: false },
   },
 });
@@ -123,6 +124,14 @@ async function measureCurrent(scenario: Scenario): Promise<void> {
   atMost("elections", scenario.monitor.elections, "", 0);
 }
 
+async function measureLoad(scenario: Scenario): Promise<void> {
+  await scenario.addApplication();
+  const { result } = await scenario.phase("load", () => scenario.bulk.run({ kind: "load", from: 0, to: keys }));
+  current.load = result;
+  atLeast("load rate", result, "keys/s");
+  atMost("elections", scenario.monitor.elections, "", 0);
+}
+
 async function measureBaseline(scenario: Scenario): Promise<void> {
   await scenario.addApplication();
   const { rate } = await grow(scenario);
@@ -144,19 +153,14 @@ function measureEtcd(etcd: System): Promise<void> {
   );
 }
 
-function programOf(checkout: string, name: string): string {
-  const path = resolve(checkout, name, `dist/bin/rhea-${name}.js`);
-  return existsSync(path) ? path : refuse("baseline", checkout, "a built checkout");
-}
-
 // Wrong flags are refused before anything runs.
 const { baseline } = flags;
-const programs = baseline !== undefined && { store: programOf(baseline, "store"), pd: programOf(baseline, "pd") };
+const programs = baseline !== undefined && buildAt(baseline).programs;
 const etcd = flags.etcd !== undefined && etcdOf(flags.etcd, ETCD_FLAGS);
+const measure = flags["load-only"] ? measureLoad : measureCurrent;
 
 sayMachine(`${keys} keys with values of ${data.valueBytes} bytes`);
-if (!flags["skip-current"])
-  await attempt(() => withCluster((subject) => withScenario(subject, data, measureCurrent), spec));
+if (!flags["skip-current"]) await attempt(() => withCluster((subject) => withScenario(subject, data, measure), spec));
 if (etcd) {
   say(`\n${etcd.name}`);
   await attempt(() => measureEtcd(etcd));

@@ -10,6 +10,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   "large-data": () => import("./large-data.js"),
   "cold-reads": () => import("./cold-reads.js"),
   lifecycle: () => import("./lifecycle.js"),
+  recovery: () => import("./recovery.js"),
   "slow-disks": () => import("./cloud/slow-disks.js"),
   "scale-out": () => import("./cloud/scale-out.js"),
   distance: () => import("./cloud/distance.js"),

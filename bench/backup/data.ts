@@ -14,8 +14,10 @@ export interface Row {
 export async function generateRows(
   mb: number,
   write: (batch: readonly { readonly key: Buffer; readonly value: Buffer }[]) => Promise<void>,
+  concurrency = 1,
 ): Promise<string> {
   const hash = createHash("sha1");
+  const writes: Promise<void>[] = [];
   for (let first = 0; first < (mb * 1e6) / VALUE_BYTES; first += BATCH_ROWS) {
     const values = randomBytes(BATCH_ROWS * VALUE_BYTES);
     const batch = Array.from({ length: BATCH_ROWS }, (_, i) => ({
@@ -23,8 +25,9 @@ export async function generateRows(
       value: values.subarray(i * VALUE_BYTES, (i + 1) * VALUE_BYTES),
     }));
     for (const { key, value } of batch) hash.update(key).update(value);
-    await write(batch);
+    if (writes.push(write(batch)) === concurrency) await Promise.all(writes.splice(0));
   }
+  await Promise.all(writes);
   return hash.digest("hex");
 }
 

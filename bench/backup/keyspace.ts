@@ -11,11 +11,11 @@ import { number, row, say } from "../report.js";
 import { checkRows, generateRows, type Row } from "./data.js";
 import { MEMORY_GOAL_MIB, rheactl, timeCommand } from "./programs.js";
 
-const QUOTA_GIB = 8;
+export const QUOTA_GIB = 8;
 const SPEC = { etcd: { enabled: true } };
 const PAGE_ROWS = 5_000;
 
-async function* rowsAt(endpoint: string): AsyncGenerator<Row> {
+export async function* rowsAt(endpoint: string): AsyncGenerator<Row> {
   const connection = new Connection(endpoint);
   try {
     for (let range = below("data"); ;) {
@@ -30,12 +30,15 @@ async function* rowsAt(endpoint: string): AsyncGenerator<Row> {
   }
 }
 
-function fill(endpoint: string, mb: number): Promise<string> {
+export function fill(endpoint: string, mb: number, concurrency = 1): Promise<string> {
   const connection = new Connection(endpoint);
-  return generateRows(mb, (batch) =>
-    connection.send("Txn", {
-      success: batch.map(({ key, value }) => ({ requestPut: { key: toLatin1(key), value: toLatin1(value) } })),
-    }),
+  return generateRows(
+    mb,
+    (batch) =>
+      connection.send("Txn", {
+        success: batch.map(({ key, value }) => ({ requestPut: { key: toLatin1(key), value: toLatin1(value) } })),
+      }),
+    concurrency,
   ).finally(() => connection.close());
 }
 

@@ -1,10 +1,12 @@
 /** Runs programs as child processes, and measures their time, CPU and peak memory. */
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { cpuMicroseconds, residentBytes, withCpu } from "../processes.js";
-import { number, row, say } from "../report.js";
+import { number, refuse, row, say } from "../report.js";
 
 export const MEMORY_GOAL_MIB = 300;
 const RHEACTL = fileURLToPath(new URL("../../cli/bin/rheactl.mjs", import.meta.url));
@@ -23,6 +25,24 @@ interface Outcome {
 
 export function rheactl(pd: readonly string[], ...args: readonly string[]): Command {
   return [process.execPath, RHEACTL, "--pd", pd.join(), ...args];
+}
+
+/** The programs of a built checkout. */
+export interface Build {
+  readonly programs: { readonly store: string; readonly pd: string };
+  readonly rheactl: typeof rheactl;
+}
+
+export function buildAt(checkout: string): Build {
+  const find = (folder: string, name: string): string => {
+    const path = resolve(checkout, folder, `dist/bin/${name}.js`);
+    return existsSync(path) ? path : refuse("baseline", checkout, "a built checkout");
+  };
+  const cli = find("cli", "rheactl");
+  return {
+    programs: { store: find("store", "rhea-store"), pd: find("pd", "rhea-pd") },
+    rheactl: (pd, ...args) => [process.execPath, cli, "--pd", pd.join(), ...args],
+  };
 }
 
 /** `ended` rejects unless the exit code is 0. */
@@ -54,7 +74,7 @@ const totalSeconds = (used: ReadonlyMap<string, number>): number =>
   [...used.values()].reduce((sum, us) => sum + us, 0) / 1e6;
 
 /** Keeps the compactions and splits that one command causes out of the next one's time. */
-async function waitUntilIdle(servers: Servers): Promise<void> {
+export async function waitUntilIdle(servers: Servers): Promise<void> {
   for (let i = 0; i < IDLE.maxWindows; i++) {
     const { used } = await withCpu(servers, () => sleep(IDLE.windowMs));
     if (totalSeconds(used) <= (IDLE.cores * IDLE.windowMs) / 1000) return;

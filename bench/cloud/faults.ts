@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, rmdirSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { DELAY_LINE_SOURCE, setRoundTrip } from "../../e2e/harness/delay-line.js";
 
 const CGROUPS = "/sys/fs/cgroup";
 
@@ -22,7 +23,7 @@ export async function interceptSyncs(name: string): Promise<DelaySyncs> {
       writeFileSync(join(delays, String(pid)), String(ms));
     };
   }
-  return rerunUnder("slow-sync", name, "BENCH_SYNC_DELAYS");
+  return rerunUnder(fileURLToPath(new URL("slow-sync.c", import.meta.url)), name, "BENCH_SYNC_DELAYS");
 }
 
 /**
@@ -31,15 +32,15 @@ export async function interceptSyncs(name: string): Promise<DelaySyncs> {
  */
 export async function interceptPackets(name: string): Promise<(roundTripMs: number) => void> {
   const folder = process.env["BENCH_PACKET_DELAY"];
-  if (folder === undefined) return rerunUnder("delay-line", name, "BENCH_PACKET_DELAY");
-  return (roundTripMs) => writeFileSync(join(folder, "round-trip-ms"), Int32Array.of(roundTripMs), { flag: "r+" });
+  if (folder === undefined) return rerunUnder(DELAY_LINE_SOURCE, name, "BENCH_PACKET_DELAY");
+  return (roundTripMs) => setRoundTrip(folder, roundTripMs);
 }
 
-/** Compiles `wrapper`.c and runs the benchmark under it. Both get a shared folder, the benchmark in `variable`. */
-async function rerunUnder(wrapper: string, name: string, variable: string): Promise<never> {
+/** Compiles a wrapper and runs the benchmark under it. Both get a shared folder, the benchmark in `variable`. */
+async function rerunUnder(source: string, name: string, variable: string): Promise<never> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
-  const program = join(folder, wrapper);
-  execFileSync("cc", ["-O2", "-pthread", "-o", program, fileURLToPath(new URL(`${wrapper}.c`, import.meta.url))]);
+  const program = join(folder, "wrapper");
+  execFileSync("cc", ["-O2", "-pthread", "-o", program, source]);
   const [, script = "", ...flags] = process.argv;
   const child = spawn(program, [folder, process.execPath, ...process.execArgv, script, name, ...flags], {
     // A sync through io_uring would bypass seccomp.

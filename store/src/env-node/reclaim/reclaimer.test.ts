@@ -219,6 +219,7 @@ describe("the reclaimer", function () {
   }
 
   it("removes the old versions of scanned keys that are written again and again @slow", async () => {
+    random = createRandom(878_418_033); // samples the highest key
     await open(32 * MIB);
     reclaimer().noteScan({ start: "m", end: "n" });
     for (let round = 0; round < 40; round++) await write(keys("m", 0, 500), small);

@@ -248,8 +248,10 @@ export class LevelReclaimer implements Reclaimer {
     await this.#requireSpace(piece);
     this.#closing.signal.throwIfAborted();
     // LevelDB rewrites a table of the last level only if a row from above falls into it, so each gets a tombstone. The
-    // first flush of a range can itself land in the last level.
-    const keys = new Map(piece.dead.map(({ table, key, newestBytes }) => [table, newestBytes ? `${key}\0` : key]));
+    // first flush of a range can itself land in the last level. A table's lowest sample wins, because the key after its
+    // highest may lie outside it.
+    const dead = piece.dead.toReversed();
+    const keys = new Map(dead.map(({ table, key, newestBytes }) => [table, newestBytes ? `${key}\0` : key]));
     this.#samples.forgetDead(piece);
     this.#deletesSinceFlush = 0;
     if (this.#compactions === 0 && piece !== FLUSH) await compact(FLUSH);

@@ -22,6 +22,7 @@ const HOLD_DECAY_RATIO = 0.9;
 const PROBE_TIMEOUT_MS = { first: 500, longest: 2_000 } as const;
 const RELEASE_TIMEOUT_MS = 1_000;
 const RETRY_STEP_MS = 25;
+const RESTORING_RETRY_MS = 250;
 /** The wait before a retry, as a multiple of the time for which writes were paused. */
 const RETRY_PER_PAUSE_RATIO = 2;
 
@@ -50,15 +51,27 @@ export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): Cu
   const stores = new StoreConnections(admin, env.net);
   let holdMs = MIN_HOLD_MS;
 
-  async function take(signal?: AbortSignal): Promise<Cut> {
+  async function refresh(signal: AbortSignal | undefined): Promise<void> {
     await stores.refresh(signal);
     if (stores.isRestoring) throw restoring();
+  }
+
+  async function take(signal?: AbortSignal): Promise<Cut> {
+    await refresh(signal);
     const deadlineMs = clock.monotonicMs() + retryMs;
     for (let count = 1; signal?.aborted !== true; count++) {
       const { reachable, failures } = await stores.probe(
         Math.min(count * PROBE_TIMEOUT_MS.first, PROBE_TIMEOUT_MS.longest),
       );
-      const { cut, pausedMs, needsLongerHold } = await attempt(env, stores, reachable, holdMs);
+      const outcome = await attempt(env, stores, reachable, holdMs);
+      if (outcome === "restoring") {
+        // A store learns of the end of a restore only with its next heartbeat.
+        if (clock.monotonicMs() >= deadlineMs) throw restoring();
+        await sleep(scheduler, RESTORING_RETRY_MS);
+        await refresh(signal);
+        continue;
+      }
+      const { cut, pausedMs, needsLongerHold } = outcome;
       if (!needsLongerHold && pausedMs < holdMs / 8)
         holdMs = Math.max(MIN_HOLD_MS, Math.floor(HOLD_DECAY_RATIO * holdMs));
       if (cut.gaps.length === 0) return cut;
@@ -90,7 +103,7 @@ async function attempt(
   { clusterId, restoredFrom, hasStandbyGate }: StoreConnections,
   connections: readonly StoreConnection[],
   holdMs: number,
-): Promise<Attempt> {
+): Promise<Attempt | "restoring"> {
   const { clock, rng } = env;
   const cutId = rng.bytes(12).toString("hex");
   const beganMs = clock.monotonicMs();
@@ -115,9 +128,8 @@ async function attempt(
   const isMirror = reports.some(({ leaders }) => leaders.some((leader) => leader.isMirror));
   if (isMirror || (!hasStandbyGate && reports.some((report) => report.restoring))) {
     await opened.close();
-    throw isMirror
-      ? new RheaError("OPERATION_REFUSED", NOT_PRIMARY, { details: { summary: NOT_PRIMARY } })
-      : restoring();
+    if (isMirror) throw new RheaError("OPERATION_REFUSED", NOT_PRIMARY, { details: { summary: NOT_PRIMARY } });
+    return "restoring";
   }
   const storeBoots = reports.map(({ boot }) => boot).sort();
   const toleranceMs = CLOCK_TOLERANCE_MS + clock.monotonicMs() - beganMs;

@@ -28,7 +28,7 @@ const RESTORE = {
 const FIELDS: Readonly<Record<Subject, typeof COMMON>> = {
   backup: {
     ...COMMON,
-    standby: "standby.enabled: true",
+    standby: "standby.enabled",
     "source-cluster": "standby.sourceClusterId",
     "failover-from-epoch": "standby.failoverFromEpoch",
     "scratch-dir": "the volume tmp in backup.podTemplate",

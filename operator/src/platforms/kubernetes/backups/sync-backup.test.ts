@@ -366,8 +366,8 @@ describe("spec.standby", () => {
   it("stalls when fenced, and names fields for flags", async () => {
     const { edit, report, registry } = await following();
     await edit({ standby: null });
-    const conditions = await report({ role: "Fenced", reason: "Superseded", message: "set --standby" });
-    assert.match(conditions, /Stalled=True Superseded: set standby.enabled: true/);
+    const conditions = await report({ role: "Fenced", reason: "Superseded", message: "turn on --standby" });
+    assert.match(conditions, /Stalled=True Superseded: turn on standby.enabled/);
     assert.match(await registry.metrics(), /^rhea_cluster_standby_fenced.* 1$/m);
   });
 

@@ -1,4 +1,4 @@
-/** `npm run bench -- recovery`: how fast a backup is restored and a lost store is replaced, and the elections meanwhile. */
+/** `npm run bench -- recovery`: how fast a backup is restored and a lost store is replaced. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -53,7 +53,7 @@ const KINDS: readonly Kind[] = [
     restoreFlags: ["--keyspace", DEFAULT_KEYSPACE],
     async write(subject) {
       await subject.client.admin.keyspaces.create(DEFAULT_KEYSPACE, { settings: { quotaBytes: QUOTA_GIB * 2 ** 30 } });
-      return fill(endpointOf(subject), mb, 16);
+      return fill(endpointOf(subject), mb, 4);
     },
     read: (subject) => rowsAt(endpointOf(subject)),
   },

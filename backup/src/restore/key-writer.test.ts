@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { setImmediate } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
 import { KeyWriter } from "./key-writer.js";
 
@@ -10,7 +9,8 @@ describe("a restore's key writer", () => {
     const client: Pick<RheaClient, "putAll"> = {
       async putAll({ length }) {
         rows.peak = Math.max(rows.peak, (rows.inFlight += length));
-        await setImmediate();
+        // Long enough for the writer to send all that it may.
+        for (let turn = 0; turn < 100; turn++) await Promise.resolve();
         rows.inFlight -= length;
         rows.written += length;
       },

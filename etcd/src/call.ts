@@ -149,8 +149,8 @@ export interface Session {
 /** The session of a connection that presented a client certificate. */
 export interface CertifiedSession extends Session {
   /**
-   * True only if the keyspace is known to have stopped trusting the certificate's CA. Must not reject: the port polls
-   * it without a handler.
+   * True only if the keyspace is known to have stopped trusting the certificate's CA, or another cluster has become
+   * the primary. Must not reject: the port polls it without a handler.
    */
   isLockedOut(): Promise<boolean>;
 }

@@ -173,7 +173,9 @@ export class Keyspaces implements Authenticator, RoutingContext {
     const { keyspace, identity } = await this.#tlsAccess.admit(certificate, selected);
     return {
       ...this.#session(keyspace, identity, route),
-      isLockedOut: () => this.#tlsAccess.isLockedOut(keyspace, identity),
+      // A client stays with an endpoint, and does not resolve its name again, until the connection ends.
+      isLockedOut: async () =>
+        (this.#isRestoring && this.host.isFenced?.() === true) || this.#tlsAccess.isLockedOut(keyspace, identity),
     };
   }
 

@@ -260,6 +260,16 @@ describe("a TLS client without a certificate", () => {
     assert.deepEqual([eventsOf(watch).length, await rig.time.finish(session.isLockedOut())], [0, true]);
   });
 
+  it("loses its open connection when another cluster becomes the primary", async () => {
+    const { rig } = await guarded();
+    await configure(rig, true);
+    await rig.time.advance(1_000);
+    const session = await admit(rig);
+    assert.equal(await rig.time.finish(session.isLockedOut()), false);
+    Object.assign(rig.store(4).host, { isRestoring: () => true, isFenced: () => true });
+    assert.equal(await rig.time.finish(session.isLockedOut()), true);
+  });
+
   it("is refused without password login, and while a restore has not loaded the users", async () => {
     const { rig } = await guarded();
     await assert.rejects(admit(rig), /does not allow password login/);

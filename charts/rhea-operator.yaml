@@ -278,10 +278,10 @@ spec:
     - jsonPath: .status.standby.role
       name: Role
       type: string
-    - description: Age of a standby's applied point.
-      jsonPath: .status.standby.appliedTime
+    - description: Age of a standby's applied point, in seconds.
+      jsonPath: .status.standby.lagSeconds
       name: Lag
-      type: date
+      type: integer
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -3337,7 +3337,8 @@ spec:
                     format: int64
                     type: integer
                   lagSeconds:
-                    description: Age of that point when this status was written.
+                    description: Age of that point, refreshed about twice a minute.
+                      Unset while the cluster is suspended.
                     format: int64
                     type: integer
                   primaryClusterId:
@@ -4659,4 +4660,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: f43fa286da8cba569ac0a2812263402985462d7e0b57d5746506b57ba75fd62c
+# checksum: 4ac7bfaf77bfce93c994f934b012e81ae5d24965d6496d95b5e82d688dbdb347

@@ -82,7 +82,7 @@ export interface OperatorStatus {
     readonly latestRestorableTime?: string;
     readonly lastVerifiedTime?: string;
   };
-  readonly standby?: { readonly role?: string; readonly epoch?: number; readonly appliedTime?: string };
+  readonly standby?: { readonly role?: string; readonly epoch?: number; readonly lagSeconds?: number };
 }
 
 /** The operator's status, or the reason why there is none. */

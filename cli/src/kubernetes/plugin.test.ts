@@ -250,7 +250,7 @@ describe("kubectl rhea", () => {
     const standby = { role: "Standby", epoch: 2, appliedPoint: "p7", lagSeconds: 4 };
     Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { backup: { destination: "s3://b" }, standby } });
     const { out } = await plugin(["status", "demo"]);
-    assert.match(out, /role: Standby, epoch 2, 4s behind at point p7/);
+    assert.match(out, /role: Standby, epoch 2, 4s behind, at point p7/);
     assert.doesNotMatch(out, /no restore point/);
   });
 

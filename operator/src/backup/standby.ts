@@ -41,11 +41,14 @@ export function standbyHealth(input: StandbyInput): StandbyHealth | undefined {
   const isPrimary = gate === "open" && (reported?.role ?? "Primary") === "Primary";
   const isStillValid = (before?.role === "Primary") === isPrimary;
   const known = reported?.role === undefined && isStillValid ? before : reported;
-  const lagMs = known?.appliedTime === undefined ? undefined : Math.max(0, wallMs - Date.parse(known.appliedTime));
-  const status: StandbyStatus = {
-    ...known,
-    ...(isPrimary ? { role: "Primary" } : defined({ lagSeconds: lagMs && Math.round(lagMs / 1000) })),
-  };
+  // A suspended cluster would otherwise get a new status with every reconcile.
+  const lagMs =
+    known?.appliedTime === undefined || spec.suspend === true
+      ? undefined
+      : Math.max(0, wallMs - Date.parse(known.appliedTime));
+  const status: StandbyStatus = isPrimary
+    ? { ...known, role: "Primary" }
+    : defined({ ...known, lagSeconds: lagMs && Math.round(lagMs / 1000) });
   const isSwitchPending = isPrimary === (spec.standby?.enabled === true) || status.role === "Demoting";
   const [reason, message] = isPrimary && !isSwitchPending ? serving(report) : progress(input, lagMs);
   const warning = isPrimary || report?.warning === undefined ? "" : `; ${report.warning}`;

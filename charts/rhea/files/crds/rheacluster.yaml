@@ -73,9 +73,9 @@ spec:
           type: string
           jsonPath: .status.standby.role
         - name: Lag
-          type: date
-          description: Age of a standby's applied point.
-          jsonPath: .status.standby.appliedTime
+          type: integer
+          description: Age of a standby's applied point, in seconds.
+          jsonPath: .status.standby.lagSeconds
       schema:
         openAPIV3Schema:
           description: RheaCluster is a Rhea cluster, made up of a placement driver (PD) and stores.
@@ -2334,7 +2334,7 @@ spec:
                       type: string
                       format: date-time
                     lagSeconds:
-                      description: Age of that point when this status was written.
+                      description: Age of that point, refreshed about twice a minute. Unset while the cluster is suspended.
                       type: integer
                       format: int64
                     promotedFromPoint:

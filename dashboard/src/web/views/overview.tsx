@@ -6,7 +6,7 @@ import { Commands } from "../components/controls.js";
 import { Badge, Card, Empty, Notice, Pending, toneOf } from "../components/display.js";
 import { Icon } from "../components/icon.js";
 import { Table, type Column } from "../components/table.js";
-import { ago, bytes, compact, count, latency, plural } from "../format.js";
+import { ago, bytes, compact, count, duration, latency, plural } from "../format.js";
 import { useApi } from "../use-api.js";
 import type { ViewProps } from "./view-props.js";
 
@@ -45,6 +45,7 @@ function Stat({ label, value, children }: { label: string; value: string; childr
 }
 
 function Stats({ stores, regions, operator: { status } }: Overview) {
+  const lagSeconds = status?.standby?.lagSeconds;
   const free = stores.filter(({ isLive }) => isLive).map(({ freeBytes }) => freeBytes);
   const sum = (field: "usedBytes" | "replicas") => stores.reduce((total, store) => total + store[field], 0);
   return (
@@ -64,8 +65,8 @@ function Stats({ stores, regions, operator: { status } }: Overview) {
         {free.length > 0 && `≥ ${bytes(Math.min(...free))} free per store`}
       </Stat>
       {status?.standby && status.standby.role !== "Primary" ? (
-        <Stat label="Applied point" value={ago(status.standby.appliedTime)}>
-          Lag behind the primary
+        <Stat label="Standby lag" value={lagSeconds === undefined ? "Unknown" : duration(1_000 * lagSeconds)}>
+          Age of the applied point
         </Stat>
       ) : (
         <Stat

@@ -85,6 +85,7 @@ export class ReconcilerState {
         readonly atMs: number;
         readonly published: AgentReport | undefined;
         readonly publishedAtMs: number;
+        readonly publishedWallMs: number;
       }
     | undefined;
   /** While a suspension waits for the backup agent: since when, and the lowest count of rounds that it reported. */

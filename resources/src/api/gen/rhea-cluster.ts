@@ -811,7 +811,7 @@ export interface StandbyStatus {
   readonly appliedPoint?: string;
   /** When the primary took that point. */
   readonly appliedTime?: string;
-  /** Age of that point when this status was written. */
+  /** Age of that point, refreshed about twice a minute. Unset while the cluster is suspended. */
   readonly lagSeconds?: number;
   /** ID of the restore point at which this cluster became the primary. */
   readonly promotedFromPoint?: string;
@@ -4909,7 +4909,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "date-time"
             },
             "lagSeconds": {
-              "description": "Age of that point when this status was written.",
+              "description": "Age of that point, refreshed about twice a minute. Unset while the cluster is suspended.",
               "type": "integer",
               "format": "int64"
             },

@@ -363,6 +363,16 @@ describe("spec.standby", () => {
     assert.doesNotMatch(metrics, /^rhea_cluster_backup/m);
   });
 
+  it("refreshes the applied point twice a minute", async () => {
+    const { api, report } = await following();
+    const statuses = new Set<string>();
+    for (let point = 1; point <= 11; point++) {
+      await report({ ...FOLLOWING, appliedPoint: `p${point}` });
+      statuses.add(JSON.stringify(api.objects().object.status));
+    }
+    assert.deepEqual([statuses.size, api.objects().object.status?.standby?.appliedPoint], [2, "p6"]);
+  });
+
   it("stalls when fenced, and names fields for flags", async () => {
     const { edit, report, registry } = await following();
     await edit({ standby: null });

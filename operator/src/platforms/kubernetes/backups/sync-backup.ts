@@ -5,7 +5,6 @@
  * while it is `closed`, so that it never overwrites a cluster that has served. The backup agent starts only while it is
  * `open` or `standby`, so that a half-restored cluster is never archived. While it is `unknown`, neither starts.
  */
-import { isDeepStrictEqual } from "node:util";
 import { RheaError } from "@rhea/common";
 import type { ClusterBackupStatus, StandbyStatus } from "../../../api/index.js";
 import {
@@ -18,6 +17,7 @@ import {
   parseAgentReport,
   restoredCondition,
   standbyHealth,
+  type AgentReport,
   type BackupCondition,
   type Gate,
   type JobState,
@@ -38,6 +38,7 @@ const POLL_MS = 5_000;
 const SWITCHOVER_POLL_MS = 500;
 /** The window moves every few seconds, and every status write wakes all who watch the cluster. */
 const STATUS_EVERY_MS = 60_000;
+const LAG_EVERY_MS = 30_000;
 
 export interface BackupOutcome {
   readonly conditions: readonly (BackupCondition | undefined)[];
@@ -63,8 +64,9 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   if (desired.suspend && lastPoint !== "pending" && context.plan.mode === "Reconcile")
     await removePod(context, findJobPod(context, name));
   const { wallMs } = times;
-  const standby = standbyHealth({ spec, gate, agent, report: polled?.published, before: live?.standby, wallMs });
-  deps.metrics?.recordStandby(identity, desired.suspend ? undefined : standby);
+  const current = { spec, gate, agent, report: polled?.report ?? polled?.published, before: live?.standby, wallMs };
+  const standby = standbyHealth({ ...current, report: polled?.published, wallMs: polled?.publishedWallMs ?? wallMs });
+  deps.metrics?.recordStandby(identity, desired.suspend ? undefined : standbyHealth(current));
   recordRoleEvent(context, standby);
   if (spec.backup === undefined) {
     deps.metrics?.recordBackup(identity, undefined);
@@ -159,7 +161,7 @@ async function removePod(
  * suspension every call polls, because `trackLastPoint` needs a report from after its start.
  */
 async function pollAgent(
-  { deps, objects, reconcilerState, times: { nowMs } }: ReconcileContext,
+  { deps, objects, reconcilerState, times: { nowMs, wallMs } }: ReconcileContext,
   pod: Pod | undefined,
 ): Promise<ReconcilerState["agent"]> {
   const [podUid, ip] = [pod?.metadata?.uid, pod?.status?.podIP];
@@ -173,19 +175,25 @@ async function pollAgent(
       deps.logger.log("debug", "the backup agent is not responding", { ip, error: RheaError.from(error).message });
       return undefined;
     });
-  // Publish at once if the report gains or loses a field, such as its first restorable time or an error, or if
-  // the role or the applied point changes.
   const hasChanged =
-    report !== undefined &&
-    (last?.published === undefined ||
-      Object.keys(report).join() !== Object.keys(last.published).join() ||
-      !isDeepStrictEqual(report.standby, last.published.standby));
-  const isDue = suspend || last === undefined || hasChanged || nowMs - last.publishedAtMs >= STATUS_EVERY_MS;
+    report !== undefined && (last?.published === undefined || outlineOf(report) !== outlineOf(last.published));
+  const everyMs = report?.standby?.status.role === "Standby" ? LAG_EVERY_MS : STATUS_EVERY_MS;
+  const isDue = suspend || last === undefined || hasChanged || nowMs - last.publishedAtMs >= everyMs;
   reconcilerState.agent = {
-    ...(isDue ? { published: report, publishedAtMs: nowMs } : last),
+    ...(isDue ? { published: report, publishedAtMs: nowMs, publishedWallMs: wallMs } : last),
     podUid,
     report,
     atMs: nowMs,
   };
   return reconcilerState.agent;
+}
+
+/**
+ * The part of a report whose change is published at once: which fields it has, such as an error or its first restorable
+ * time, and everything about the role except a standby's position.
+ */
+function outlineOf(report: AgentReport): string {
+  const { standby } = report;
+  const status = { ...standby?.status, appliedPoint: undefined, appliedTime: undefined };
+  return JSON.stringify([Object.keys(report), standby?.reason, standby?.message, status]);
 }

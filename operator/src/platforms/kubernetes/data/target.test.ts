@@ -56,6 +56,15 @@ describe("a RheaData whose deleted keyspace has lost its Secret", () => {
 });
 
 describe("a RheaData of a standby", () => {
+  it("is not let go in the middle of a switchover", async () => {
+    const { fixture, deps } = await start();
+    fixture.setRole("Demoting");
+    const metadata = { namespace: "ns", name: "a", deletionTimestamp: "2026-05-01T12:00:00Z" };
+    const object = { metadata, spec: { clusterName: "demo", prefix: "app/" } };
+    const target = await findTarget(deps, object, new AbortController().signal);
+    assert.equal(target.kind === "refused" && target.reason, "ClusterNotReady");
+  });
+
   it("waits, and then succeeds the other cluster's namespace, but no tenant", async () => {
     const { fixture, deps } = await start();
     fixture.api.edit(CLUSTERS, "demo", { spec: { dataGrants: [{ namespace: "tenant", prefix: "app/" }] } });

@@ -58,7 +58,13 @@ export async function findTarget(
   const denial = grantProblem(object, objects);
   if (denial !== undefined && (metadata?.deletionTimestamp === undefined || spec.keyspaceName !== undefined))
     return problem("NotGranted", denial);
-  const { isPaused, isRestoring, isStandby, isMirrored, trust } = observeCluster(caches, objects, deps.clock.wallMs());
+  const { isPaused, isRestoring, isStandby, isSwitching, isMirrored, trust } = observeCluster(
+    caches,
+    objects,
+    deps.clock.wallMs(),
+  );
+  if (isSwitching && metadata?.deletionTimestamp !== undefined)
+    return problem("ClusterNotReady", `the deletion waits until RheaCluster ${key} has changed its role`);
   if (isStandby)
     return problem("Standby", `RheaCluster ${key} is not the primary: the keys are applied after its promotion`);
   if (isPaused) return problem("ClusterPaused", `RheaCluster ${key} is not in mode Reconcile`);

@@ -36,6 +36,8 @@ export interface ObservedCluster {
   readonly hasRestoreFrom: boolean;
   /** It is not the primary, so its data is frozen. */
   readonly isStandby: boolean;
+  /** It is between two roles and may serve again, so a deletion waits for the outcome. */
+  readonly isSwitching: boolean;
   /** It is or has a standby, so its data may name the objects of the other cluster as owners. */
   readonly isMirrored: boolean;
   /** Whether the Service leads to any store. */
@@ -187,6 +189,7 @@ export function observeCluster(
     isPaused: modeNow(desired, wallMs) !== "Reconcile",
     isRestoring: gate !== "open" && gate !== "standby",
     isStandby: gate === "standby",
+    isSwitching: gate === "standby" && !["Standby", "Fenced"].includes(objects.object.status?.standby?.role ?? ""),
     isMirrored: objects.object.status?.standby !== undefined,
     hasRestoreFrom: objects.object.spec.restoreFrom !== undefined,
     hasEndpoint: [...pods.store.values()].some(

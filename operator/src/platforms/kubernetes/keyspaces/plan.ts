@@ -220,6 +220,7 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
     const warning = `RheaCluster ${object.spec.clusterName} is ${observed.isClusterWatched ? "gone" : "not watched"}: if its volumes are kept, they keep the keyspace and its trust in this CA`;
     return { kind: "removeFinalizer", warning };
   }
+  if (cluster.isSwitching) return readiness("Preparing", "its deletion waits until the cluster has changed its role");
   if (cluster.isStandby)
     return {
       kind: "removeFinalizer",

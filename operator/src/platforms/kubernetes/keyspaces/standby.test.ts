@@ -28,6 +28,16 @@ describe("a RheaKeyspace of a standby", () => {
     assert.deepEqual([await fixture.reconcile(), fixture.object()?.status?.id], ["Ready", 1]);
   });
 
+  it("still revokes access if it is deleted during a switchover that is cancelled", async () => {
+    const fixture = await new KeyspaceFixture().start();
+    await fixture.reconcile();
+    fixture.setRole("Demoting");
+    await fixture.remove(KEYSPACES, "a");
+    assert.equal(await fixture.reconcile(), "Preparing");
+    fixture.setRole("Primary");
+    assert.deepEqual([await fixture.reconcile(), fixture.info?.settings?.clientCas?.certificates], ["released", []]);
+  });
+
   it("deletes nothing", async () => {
     const fixture = await new KeyspaceFixture().start({ deletionPolicy: "Delete" });
     await fixture.reconcile();

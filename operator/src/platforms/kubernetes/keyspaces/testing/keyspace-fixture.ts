@@ -75,7 +75,7 @@ export class KeyspaceFixture {
   }
 
   /** Gives the cluster the status of one that is or has a standby. */
-  setRole(role: "Primary" | "Standby"): void {
+  setRole(role: "Primary" | "Demoting" | "Standby"): void {
     const conditions = [{ type: "Primary", status: role === "Primary" ? "True" : "False" }];
     this.api.edit(CLUSTERS, "demo", { status: { conditions, standby: { role } } });
   }

@@ -2,9 +2,8 @@
  * `npm run bench -- age [--mib N] [--value-bytes N] [--checkout DIR]`: whether disk, memory and CPU follow the live
  * data while it is replaced 20 times. Ends with exit code 1 if a bound is exceeded, or if a read is wrong.
  */
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { programsIn } from "@rhea/operator/env-node";
@@ -35,8 +34,7 @@ const keys = Math.ceil((mib * MIB) / WORKLOADS / valueBytes);
 const programs = programsIn(resolve(flags.checkout));
 if (!existsSync(programs.store)) refuse("checkout", flags.checkout, "a built checkout of Rhea");
 
-const folder = mkdtempSync(join(tmpdir(), "rhea-age-"));
-const cluster = new AgeingCluster(folder, { keys, valueBytes }, TTL_MS_PER_MIB * mib, { programs, gateway: true });
+const cluster = new AgeingCluster({ keys, valueBytes }, TTL_MS_PER_MIB * mib, { programs, gateway: true });
 const peaks = new Map<string, DiskUsage>();
 const memorySamples: number[] = [];
 const sum = (values: Iterable<number>): number => [...values].reduce((total, each) => total + each, 0);
@@ -104,6 +102,5 @@ try {
   await cluster.verifyRestore();
   say("every read was right, and so is the restored backup");
 } finally {
-  await cluster.stop();
-  rmSync(folder, { recursive: true, force: true });
+  await cluster.close();
 }

@@ -8,7 +8,8 @@ import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
-import { PROGRAMS, launch, until } from "./harness/process.js";
+import { setBoundary } from "./harness/boundaries.js";
+import { until, rheactlOutput } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const SECRET = "s3cr3t";
@@ -89,19 +90,7 @@ describe("the audit log of a cluster", function () {
   it("has one line for each write, also across regions and with a stale route", async () => {
     const ada = await cluster.connect("client", "ada", PATIENT);
     await ada.put("ada/a", SECRET);
-    await until(
-      "a region begins at ada/m",
-      async () => {
-        const region = (await root.admin.regions()).routes[0]?.region;
-        if (Buffer.from(region?.endKey ?? "").toString() === "ada/m") return true;
-        // Refused while another operation is under way.
-        await root.admin
-          .addOperation({ kind: "split", regionId: region?.regionId ?? 0, splitKey: "ada/m" })
-          .catch(() => undefined);
-        return false;
-      },
-      60_000,
-    );
+    await setBoundary(root.admin, "ada/m", true);
     await ada.putIfAbsent("ada/a", SECRET);
     await ada.atomic().put("ada/b", SECRET).get("ada/c").delete("ada/z").commit();
     await ada.atomic().check("ada/a", { version: null }).put("ada/y", SECRET).commit();
@@ -127,12 +116,8 @@ describe("the audit log of a cluster", function () {
 
   it("has exports and backups", async () => {
     await root.put("bulk/1", SECRET);
-    const runAs = async (user: string, line: string) => {
-      const { caFile, certFile, keyFile } = await cluster.certificate("admin", user);
-      const flags = `--pd ${cluster.address(PD)} --ca-file ${caFile} --cert-file ${certFile} --key-file ${keyFile}`;
-      const { code, err } = await launch(PROGRAMS.rheactl, `${flags} --timeout 60s ${line}`.split(" ")).ended;
-      assert.equal(code, 0, err);
-    };
+    const runAs = async (user: string, line: string) =>
+      rheactlOutput(cluster.rheactlArgs(await cluster.certificate("admin", user), line));
     await runAs("exporter", "export --prefix bulk/");
     await expectLines(({ user }) => user === "exporter", ["scan bulk/..bulk0 ok"]);
     await runAs("agent", `backup run --once --to ${cluster.dataDir("backup")}`);

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RegionRoute, RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
+import { setBoundary } from "./harness/boundaries.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
@@ -62,17 +63,7 @@ describe("stores that stop, hang or fill up", function () {
       stores.push(await start({ name: `s-${i}`, address }));
     kv = await connect({ pd: [pd.address], timeoutMs: WAIT_LIMIT_MS });
     await whole();
-    for (let region = 1; region < REGIONS; region++) {
-      await until("a split", async () => {
-        const all = await routes();
-        if (all.some((route) => Buffer.from(route.region?.startKey ?? []).toString() === keyOf(region))) return true;
-        const regionId = all.at(-1)?.region?.regionId ?? 0;
-        await client()
-          .admin.addOperation({ kind: "split", regionId, splitKey: keyOf(region) })
-          .catch(() => undefined); // one is under way
-        return undefined;
-      });
-    }
+    for (let region = 1; region < REGIONS; region++) await setBoundary(client().admin, keyOf(region), true);
     await whole();
     await writeAll("first");
   });

@@ -9,9 +9,9 @@ import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "@rhea/testkit";
 import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
-import { PROGRAMS, killAll, launch, run, until } from "./harness/process.js";
+import { PROGRAMS, killAll, launch, run, until, rheactlOutput } from "./harness/process.js";
 import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
-import { PD, TlsCluster } from "./harness/tls-cluster.js";
+import { PD, TlsCluster, tlsFlags } from "./harness/tls-cluster.js";
 
 const HOUR_MS = 3_600_000;
 const MEMBERS = ["pd-0", "store-0"];
@@ -23,11 +23,7 @@ function rheactlWith(flags: readonly string[]) {
   const attempt = (line: string) => run(PROGRAMS.rheactl, argsOf(line), { timeoutMs: 90_000 });
   return {
     launch: (line: string) => launch(PROGRAMS.rheactl, argsOf(line)),
-    run: async <T = Record<string, unknown>>(line: string): Promise<T> => {
-      const { code, out, err } = await attempt(line);
-      assert.equal(code, 0, err);
-      return JSON.parse(out) as T;
-    },
+    run: async <T = Record<string, unknown>>(line: string) => JSON.parse(await rheactlOutput(argsOf(line))) as T,
     refuses: async (line: string, pattern: RegExp): Promise<void> => {
       const { code, err } = await attempt(line);
       assert.notEqual(code, 0);
@@ -45,8 +41,7 @@ async function startCluster(folder: string, name: string, pdFlags: readonly stri
   hand.flags["pd-0"] = ["--replicas", "1", ...auditTo("pd-0"), ...pdFlags];
   hand.storeFlags = ["--etcd.address", etcd, ...auditTo("store-0")];
   await hand.start(MEMBERS, { "pd-0": pd, "store-0": store });
-  const close = () => hand.close().then(() => hand.stop(MEMBERS, "SIGKILL"));
-  return { ...rheactlWith(["--pd", pd]), kv: await hand.client(), etcd, auditLog, close };
+  return { ...rheactlWith(["--pd", pd]), kv: await hand.client(), etcd, auditLog, close: () => hand.close() };
 }
 
 async function contentOf(kv: RheaClient, prefix = ""): Promise<string[]> {
@@ -190,17 +185,8 @@ describe("backup and restore", function () {
       });
       await source.run(`backup run --once --to ${location("key")}`);
 
-      const { caFile, certFile, keyFile } = await cluster.certificate("admin", "root");
-      const target = rheactlWith([
-        "--pd",
-        cluster.address(PD),
-        "--ca-file",
-        caFile,
-        "--cert-file",
-        certFile,
-        "--key-file",
-        keyFile,
-      ]);
+      const tls = tlsFlags(await cluster.certificate("admin", "root"), "--");
+      const target = rheactlWith(["--pd", cluster.address(PD), ...tls]);
       await target.refuses(`restore --from ${location("wrong")} --yes`, /INVALID_CONFIG.*key/s);
       await target.run(`restore --from ${location("key")} --yes`);
       assert.deepEqual(await contentOf(kv), await contentOf(source.kv));

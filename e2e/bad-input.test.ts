@@ -8,7 +8,18 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, 
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isAlive, killAll, launch, PROGRAMS, run, until, type Ended, type Running } from "./harness/process.js";
+import {
+  isAlive,
+  killAll,
+  launch,
+  PROGRAMS,
+  run,
+  until,
+  rheactlOutput,
+  signalIfRunning,
+  type Ended,
+  type Running,
+} from "./harness/process.js";
 
 const HEAD = "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: bad }\n";
 const CLUSTER = `${HEAD}spec:\n  stores: { replicas: 3 }\n  pd: { replicas: 1 }\n`;
@@ -160,11 +171,7 @@ describe("a running cluster", function () {
   };
   const ctl = (args: readonly string[], input?: string): Promise<Ended> =>
     run(PROGRAMS.rheactl, ["--data-dir", dataDir, ...args], { input });
-  const ok = async (...args: string[]): Promise<string> => {
-    const { code, out, err } = await ctl(args);
-    assert.equal(code, 0, err);
-    return out;
-  };
+  const ok = (...args: string[]) => rheactlOutput(["--data-dir", dataDir, ...args]);
   const pdOf = () => (JSON.parse(readFileSync(join(dataDir, "cluster.json"), "utf8")) as { pd: string[] }).pd;
   /** The processes as the operator has noted them. */
   const noted = (): readonly number[] => {
@@ -174,13 +181,6 @@ describe("a running cluster", function () {
     return [...(pds as unknown[]), ...(stores as unknown[])].flatMap(
       (entry) => (entry as { process?: { pid: number } }).process?.pid ?? [],
     );
-  };
-  const signal = (pid: number, name: NodeJS.Signals) => {
-    try {
-      process.kill(pid, name);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
-    }
   };
 
   before(async () => {
@@ -199,7 +199,7 @@ describe("a running cluster", function () {
   after(async () => {
     await run(PROGRAMS.start, ["--stop", "--data-dir", dataDir]);
     await killAll();
-    for (const pid of noted()) signal(pid, "SIGKILL");
+    for (const pid of noted()) signalIfRunning(pid, "SIGKILL");
     await new Promise<void>((resolve) => (guard === undefined ? resolve() : guard.close(() => resolve())));
     rmSync(folder, { recursive: true, force: true });
   });
@@ -287,12 +287,12 @@ describe("a running cluster", function () {
 
   it("reads and writes for a new client while PD does not answer", async () => {
     const [pd = 0] = noted();
-    signal(pd, "SIGSTOP");
+    signalIfRunning(pd, "SIGSTOP");
     try {
       await ok("put", "without-pd", "1");
       assert.equal(await ok("get", "without-pd"), "1\n");
     } finally {
-      signal(pd, "SIGCONT");
+      signalIfRunning(pd, "SIGCONT");
     }
   });
 
@@ -310,7 +310,7 @@ describe("a running cluster", function () {
   it("keeps what it acknowledged over kill -9 of everything", async () => {
     await ok("put", "survivor", "1");
     await operator?.stop("SIGKILL");
-    for (const pid of noted()) signal(pid, "SIGKILL");
+    for (const pid of noted()) signalIfRunning(pid, "SIGKILL");
     await start();
     assert.equal(await ok("get", "survivor"), "1\n");
   });

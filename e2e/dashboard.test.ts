@@ -9,7 +9,7 @@ import type { Browser, Page } from "playwright-core";
 import { launchBrowser } from "./harness/browser.js";
 import { launchDashboard } from "./harness/dashboard.js";
 import { PROGRAMS, until } from "./harness/process.js";
-import { PD, TlsCluster, untilReplicated } from "./harness/tls-cluster.js";
+import { PD, TlsCluster, untilReplicated, tlsFlags } from "./harness/tls-cluster.js";
 
 const HTML = `<img src=x onerror="document.title='run'">$(echo a)`;
 
@@ -23,8 +23,7 @@ describe("the dashboard", function () {
   let errors: string[];
 
   async function serve(role: string, name: string) {
-    const { caFile, certFile, keyFile } = await cluster.certificate(role, name);
-    const tls = ["--ca-file", caFile, "--cert-file", certFile, "--key-file", keyFile];
+    const tls = tlsFlags(await cluster.certificate(role, name), "--");
     return launchDashboard(PROGRAMS.rheactl, ["--pd", cluster.address(PD), ...tls, "dashboard"]);
   }
   const open = (view: string) => page.goto(`${url}#/${view}`);

@@ -1,38 +1,31 @@
 /** RheaData in the file of a local cluster and through `rheactl`, for the native store and a keyspace. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { RheaClient } from "@rhea/client";
-import { connect } from "@rhea/client/env-node";
-import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
+import type { LocalCluster } from "@rhea/operator/env-node";
 import { Connection } from "./harness/etcd-connection.js";
+import { OperatedCluster, resource } from "./harness/local-cluster.js";
 
 const WAIT_MS = 60_000;
 const RHEACTL = fileURLToPath(new URL("../cli/dist/bin/rheactl.js", import.meta.url));
 
-const object = (kind: string, name: string, spec: object) => ({
-  apiVersion: "rheakv.io/v1alpha1",
-  kind,
-  metadata: { name },
-  spec,
-});
 const data = (name: string, spec: object) =>
-  object("RheaData", name, { clusterName: "demo", prefix: `${name}/`, ...spec });
+  resource("RheaData", name, { clusterName: "demo", prefix: `${name}/`, ...spec });
 const yaml = (objects: readonly object[]) => objects.map((each) => JSON.stringify(each)).join("\n---\n");
 const manyKeys = (length: number) => Object.fromEntries(Array.from({ length }, (_, index) => [`k${index}`, ""]));
 const BASE = [
-  object("RheaCluster", "demo", { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { replicas: 1 } }),
-  ...["open", "locked"].map((name) => object("RheaKeyspace", name, { clusterName: "demo" })),
+  resource("RheaCluster", "demo", { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { replicas: 1 } }),
+  ...["open", "locked"].map((name) => resource("RheaKeyspace", name, { clusterName: "demo" })),
 ];
 
 describe("declared data", function () {
   this.timeout(2 * WAIT_MS);
-  let folder: string, cluster: LocalCluster, kv: RheaClient, open: Connection, locked: Connection;
-  const events: string[] = [];
-  const save = (...objects: object[]) => writeFileSync(join(folder, "cluster.yaml"), yaml([...BASE, ...objects]));
+  let cluster: LocalCluster, kv: RheaClient, open: Connection, locked: Connection;
+  const local = new OperatedCluster();
+  const save = (...objects: object[]) => local.write(...BASE, ...objects);
   const stored = async (prefix: string) => (await kv.scan({ prefix })).map(({ key, value }) => [key, value].join("="));
   /** Returns the exit code and both outputs. */
   const rheactl = (line: string, input: readonly object[] = [], env = {}) =>
@@ -45,25 +38,15 @@ describe("declared data", function () {
     });
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-data-"));
     save();
-    const source = { file: join(folder, "cluster.yaml") };
-    cluster = await startLocalCluster({
-      dataDir: join(folder, "data"),
-      source,
-      ports: "free",
-      onEvent: (line) => events.push(line),
-    });
-    const { pd, processes } = await cluster.ready(WAIT_MS);
-    kv = await connect({ pd });
-    const address = processes.at(-1)!.etcdAddress!;
+    kv = await local.start();
+    cluster = local.operator;
+    const address = cluster.status().processes.at(-1)!.etcdAddress!;
     [open, locked] = [new Connection(address, "open"), new Connection(address, "locked")];
   });
   after(async () => {
-    await cluster.stop();
-    await kv.close();
+    await local.close();
     for (const each of [open, locked]) each.close();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   it("a local cluster follows its file, corrects drift, and keeps the keys of a removed document", async () => {
@@ -79,7 +62,7 @@ describe("declared data", function () {
     await cluster.until(
       "drift is corrected",
       WAIT_MS,
-      () => events.filter((line) => line.includes("corrected drift")).length === 2,
+      () => local.events.filter((line) => line.includes("corrected drift")).length === 2,
     );
     assert.match(await rheactl("apply -f -", both({})), /^1 .*managed by the local cluster's file/);
     save(data("gone", { keyspaceName: "absent" }));
@@ -112,7 +95,7 @@ describe("declared data", function () {
   });
 
   it("rheactl takes a folder, with a source in a subfolder", async () => {
-    const git = join(folder, "git");
+    const git = join(local.folder, "git");
     mkdirSync(join(git, "sources"), { recursive: true });
     writeFileSync(join(git, "data.yaml"), yaml([data("dir", { sources: [{ configMapRef: { name: "c" } }] })]));
     const source = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "c" }, data: { a: "1" } };

@@ -8,20 +8,20 @@ import { join } from "node:path";
 import { createRandom } from "@rhea/testkit";
 import { startWorkload, type Workload } from "./consistency/workload.js";
 import { SMALL_BUFFERS } from "./harness/compactions.js";
+import { OperatedCluster, storesOf } from "./harness/local-cluster.js";
 import { until } from "./harness/process.js";
-import { busiestStore, createFixture, storesOf, untilHealthy } from "./smoke/fixture.js";
+import { busiestStore, smokeManifest, untilHealthy } from "./smoke/fixture.js";
 
 const CLIENTS = 24;
 const ANSWERS = 300;
 const LIMIT_MS = 180_000;
 
 const [seed = NaN, roundTripMs = NaN] = process.argv.slice(2).map(Number);
-const fixture = createFixture({ stores: 3 }, SMALL_BUFFERS);
+const fixture = new OperatedCluster({ storeFlags: SMALL_BUFFERS });
+fixture.write(smokeManifest({ stores: 3 }));
 
 async function prepare(): Promise<void> {
-  await fixture.start();
-  await fixture.cluster().ready(LIMIT_MS);
-  const client = await fixture.client();
+  const client = await fixture.start(LIMIT_MS);
   await until("the region is split", async () => {
     const { routes } = await client.admin.regions();
     if (routes.length > 1) return true;
@@ -37,7 +37,7 @@ async function prepare(): Promise<void> {
 }
 
 async function injectFaults(workload: Workload): Promise<void> {
-  const [cluster, admin] = [fixture.cluster(), await fixture.admin()];
+  const [cluster, admin] = [fixture.operator, await fixture.admin()];
   workload.addClients(CLIENTS);
   await workload.untilMore(ANSWERS);
   cluster.kill(busiestStore(cluster.status()).name, "SIGKILL");
@@ -58,15 +58,15 @@ async function injectFaults(workload: Workload): Promise<void> {
 
 let workload: Workload | undefined;
 let hasPassed = false;
-process.once("SIGTERM", () => void fixture.cleanUp(false).finally(() => process.exit(1)));
+process.once("SIGTERM", () => void fixture.close(false).finally(() => process.exit(1)));
 try {
   await prepare();
-  workload = await startWorkload(fixture.cluster().status().pd, createRandom(seed).int);
+  workload = await startWorkload(fixture.operator.status().pd, createRandom(seed).int);
   await injectFaults(workload);
   assert.deepEqual(await workload.judge(), []);
   hasPassed = true;
 } finally {
   await workload?.close();
-  const logs = await fixture.cleanUp(!hasPassed);
-  if (logs !== undefined) process.stderr.write(`the logs are in ${logs}\n`);
+  await fixture.close(!hasPassed);
+  if (!hasPassed) process.stderr.write(`the logs are in ${fixture.folder}\n`);
 }

@@ -10,7 +10,7 @@ import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { blocksOf, prepareFolder } from "./harness/page.js";
-import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
+import { killAll, launch, PROGRAMS, run, until, rheactlOutput, type Running } from "./harness/process.js";
 import { CLUSTER_ID, PD, TlsCluster, untilReplicated } from "./harness/tls-cluster.js";
 
 const WAIT_MS = 60_000;
@@ -65,11 +65,7 @@ describe("an embedded node under PD", function () {
     return nodes;
   }
 
-  async function rheactl(...args: string[]): Promise<string> {
-    const { code, out, err } = await run(PROGRAMS.rheactl, ["--pd", pdAddress, ...args], { timeoutMs: 2 * WAIT_MS });
-    assert.equal(code, 0, out + err);
-    return out;
-  }
+  const rheactl = (...args: string[]) => rheactlOutput(["--pd", pdAddress, ...args], { timeoutMs: 2 * WAIT_MS });
 
   async function untilHolding(node: EmbeddedRhea): Promise<void> {
     const holds = async () =>

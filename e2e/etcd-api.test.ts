@@ -21,7 +21,7 @@ import {
 import { createRandom } from "@rhea/testkit";
 import { AUTH, KV, type Step } from "./etcd-api/calls.js";
 import { LINES, type Line } from "./etcd-api/lines.js";
-import { suiteCluster, type SuiteCluster } from "./harness/local-cluster.js";
+import { suiteCluster, type OperatedCluster } from "./harness/local-cluster.js";
 import { until } from "./harness/process.js";
 import { etcdctl, itWithEtcd, startEtcd, stopEtcds } from "./harness/real-etcd.js";
 
@@ -31,7 +31,7 @@ const shown = (value: unknown): string =>
   inspect(value, { depth: 12, breakLength: Infinity, maxStringLength: 100, compact: true });
 
 /** The URLs of a real etcd, and of each store. */
-async function startBoth(cluster: SuiteCluster): Promise<[string, ...string[]]> {
+async function startBoth(cluster: OperatedCluster): Promise<[string, ...string[]]> {
   const [etcd] = await Promise.all([startEtcd(join(cluster.folder, "etcd")), cluster.start()]);
   const urls = cluster
     .running!.status()

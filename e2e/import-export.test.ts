@@ -20,11 +20,7 @@ describe("rheactl export and import", function () {
   this.timeout(180_000);
   const cluster = suiteCluster("export");
   const flags = () => ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60s"];
-  async function rheactl(...args: string[]): Promise<string> {
-    const { code, out, err } = await run(PROGRAMS.rheactl, [...flags(), ...args], { timeoutMs: 90_000 });
-    assert.equal(code, 0, err);
-    return out;
-  }
+  const rheactl = (...args: string[]) => cluster.rheactl(args);
   afterEach(killAll);
 
   it("restore keys, TTLs and sequences across regions and pages", async () => {

@@ -13,7 +13,8 @@ import { chooseSplitKey, startWorkload } from "./consistency/workload.js";
 import { startBackupAgent } from "./harness/backup-agent.js";
 import { DeepCompactions, SMALL_BUFFERS } from "./harness/compactions.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
-import { busiestStore, createFixture, storesOf } from "./smoke/fixture.js";
+import { OperatedCluster, storesOf } from "./harness/local-cluster.js";
+import { busiestStore, smokeManifest } from "./smoke/fixture.js";
 
 const COUNTERS = 200;
 const COUNTER_SPLITS = 120;
@@ -28,23 +29,23 @@ const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 describe("clients of a cluster that is split, moved, stopped and killed", function () {
   this.timeout(600_000);
   const choose = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1)).int;
-  const fixture = createFixture({ stores: 3 }, SMALL_BUFFERS);
+  const fixture = new OperatedCluster({ storeFlags: SMALL_BUFFERS });
   const cleanups: (() => Promise<unknown>)[] = [];
   before(async () => {
-    await fixture.start();
-    await fixture.cluster().ready(READY_MS);
+    fixture.write(smokeManifest({ stores: 3 }));
+    await fixture.start(READY_MS);
   });
   afterEach(async () => {
     for (const cleanup of cleanups.splice(0)) await cleanup();
   });
   after(async () => {
-    await fixture.cleanUp(false);
+    await fixture.close();
   });
 
   const stall = async (name: string, ms: number) => {
-    fixture.cluster().kill(name, "SIGSTOP");
+    fixture.operator.kill(name, "SIGSTOP");
     await pause(ms);
-    fixture.cluster().kill(name, "SIGCONT");
+    fixture.operator.kill(name, "SIGCONT");
   };
 
   /**
@@ -68,19 +69,18 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
 
   /** Stops the cluster, reads all that its stores were given, and starts it again. */
   const readLogs = async () => {
-    const { dataDir, processes } = fixture.cluster().status();
+    const { dataDir, processes } = fixture.operator.status();
     const stores = processes.filter(({ role }) => role === "store");
     await fixture.stop();
     const found = [];
     for (const { name } of stores) found.push(await findStrayCommands(join(dataDir, "stores", name, "log")));
-    await fixture.start();
-    await fixture.cluster().ready(READY_MS);
+    await fixture.start(READY_MS);
     return found;
   };
 
   it("have each write applied once, by the region that has its key, where it meets a split @long", async () => {
     const admin = await fixture.admin();
-    const counters = await startCounters(fixture.cluster().status().pd, COUNTERS);
+    const counters = await startCounters(fixture.operator.status().pd, COUNTERS);
     for (let i = 0; i < COUNTER_SPLITS; i++) await stir(admin, counters.keyOf(choose(COUNTERS)), true);
     const { calls, wrong } = await counters.judge();
     assert.deepEqual(wrong, []);
@@ -96,8 +96,8 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
 
   it("get answers that one copy of the data could have given, and lose nothing", async () => {
     const admin = await fixture.admin();
-    const { pd, dataDir } = fixture.cluster().status();
-    const stores = storesOf(fixture.cluster().status()).map(({ name }) => name);
+    const { pd, dataDir } = fixture.operator.status();
+    const stores = storesOf(fixture.operator.status()).map(({ name }) => name);
     const compactions = new DeepCompactions(stores, (name) => join(dataDir, "stores", name));
     const [status = ""] = await freeAddresses(1);
     const agent = await startBackupAgent(pd, join(dataDir, "..", "archive"), status);
@@ -109,14 +109,14 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
     workload.addClients(CLIENTS);
     await workload.untilMore(500);
     for (let i = 0; i < STIRS; i++) await stir(admin, chooseSplitKey(choose, CLIENTS), i % 3 > 0);
-    await stall(busiestStore(fixture.cluster().status()).name, 2_500);
+    await stall(busiestStore(fixture.operator.status()).name, 2_500);
     await workload.untilMore(500);
-    fixture.cluster().kill(busiestStore(fixture.cluster().status()).name, "SIGKILL");
+    fixture.operator.kill(busiestStore(fixture.operator.status()).name, "SIGKILL");
     await workload.untilMore(500);
-    await fixture.cluster().ready(READY_MS);
-    for (const { name } of storesOf(fixture.cluster().status())) fixture.cluster().kill(name, "SIGKILL");
+    await fixture.operator.ready(READY_MS);
+    for (const { name } of storesOf(fixture.operator.status())) fixture.operator.kill(name, "SIGKILL");
     await workload.untilMore(1_000);
-    await fixture.cluster().ready(READY_MS);
+    await fixture.operator.ready(READY_MS);
     assert.deepEqual(await workload.judge(), []);
   });
 });

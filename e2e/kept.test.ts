@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Admin } from "@rhea/client";
 import { suiteCluster } from "./harness/local-cluster.js";
-import { PROGRAMS, run, until } from "./harness/process.js";
+import { until } from "./harness/process.js";
 
 const regionOf = async (admin: Admin) => (await admin.regions()).routes[0]?.region;
 
@@ -23,13 +23,7 @@ describe("a replica that moves away and back", function () {
 
   it("leaves data that are listed, exported and imported, and finds nothing old under its keys", async () => {
     const kv = await cluster.start();
-    const pd = cluster.running?.status().pd ?? [];
     const { admin } = kv;
-    const rheactl = async (args: readonly string[], input?: string) => {
-      const ended = await run(PROGRAMS.rheactl, ["--pd", pd.join(), ...args], { timeoutMs: 60_000, input });
-      assert.equal(ended.code, 0, ended.err);
-      return ended.out;
-    };
     await admin.setClusterConfig({ schedulingPaused: true });
     for (let i = 0; i < 50; i++) await kv.put(`k${i}`, "old");
     await kv.getSequence("s", 7);
@@ -44,7 +38,7 @@ describe("a replica that moves away and back", function () {
       readonly inFiles: boolean;
       readonly leftMs: number;
     }
-    const list = async () => JSON.parse(await rheactl(["kept", "list", String(away), "-o", "json"])) as Kept[];
+    const list = async () => JSON.parse(await cluster.rheactl(["kept", "list", String(away), "-o", "json"])) as Kept[];
     const kept = await until("the kept data", async () => (await list())[0]);
     assert.ok(kept.leftMs > 500_000 && !kept.inFiles, JSON.stringify(kept));
 
@@ -67,13 +61,13 @@ describe("a replica that moves away and back", function () {
 
     const [moved] = await list();
     assert.deepEqual([moved?.id, moved?.inFiles], [kept.id, true]);
-    const lines = await rheactl(["kept", "export", String(away), String(kept.id)]);
+    const lines = await cluster.rheactl(["kept", "export", String(away), String(kept.id)]);
     assert.equal(lines.trim().split("\n").length, 51, lines);
-    await rheactl(["import", "--if-absent"], lines);
+    await cluster.rheactl(["import", "--if-absent"], lines);
     const after = await values();
     assert.deepEqual([after.size, after.get("k1"), after.get("k2")], [50, "new", "old"]);
     assert.equal((await kv.getSequence("s")).start, 7);
-    await rheactl(["kept", "drop", String(away), String(kept.id)]);
+    await cluster.rheactl(["kept", "drop", String(away), String(kept.id)]);
     assert.deepEqual(await list(), []);
   });
 });

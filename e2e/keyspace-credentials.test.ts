@@ -12,9 +12,9 @@ import { pipeline } from "node:stream";
 import { text } from "node:stream/consumers";
 import { connect, type ConnectionOptions } from "node:tls";
 import type { TlsFiles } from "@rhea/common";
-import { PROGRAMS, launch, until } from "./harness/process.js";
+import { until, rheactlOutput } from "./harness/process.js";
 import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
-import { PD, STORES, TlsCluster, untilReplicated } from "./harness/tls-cluster.js";
+import { STORES, TlsCluster, untilReplicated } from "./harness/tls-cluster.js";
 
 const CLIENT = "-addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth";
 const PASSWORD = "--user root:rootpw";
@@ -39,14 +39,7 @@ describe("existing etcd credentials", function () {
     });
   }
 
-  async function rheactl(line: string): Promise<void> {
-    const tls = `--ca-file ${files.caFile} --cert-file ${files.certFile} --key-file ${files.keyFile}`;
-    const { code, err } = await launch(
-      PROGRAMS.rheactl,
-      `--pd ${cluster.address(PD)} ${tls} --timeout 60s ${line}`.split(" "),
-    ).ended;
-    assert.equal(code, 0, err);
-  }
+  const rheactl = (line: string) => rheactlOutput(cluster.rheactlArgs(files, line));
 
   /** Selects the keyspace by server name. */
   const tlsOptions = (keyspace: string, name?: string) => ({

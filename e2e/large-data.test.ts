@@ -14,7 +14,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster } from "@rhea/operator/env-node";
-import { PROGRAMS, killAll, launch, run, until } from "./harness/process.js";
+import { PROGRAMS, killAll, launch, run, until, rheactlOutput } from "./harness/process.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** The last release whose LevelDB compacted beside snapshots. */
@@ -75,11 +75,7 @@ describe("large data", function () {
     const kv = await connect({ pd, timeoutMs: 120_000 });
     cleanups.push(() => kv.close());
     const flags = ["--pd", pd.join(), "--timeout", "10m"];
-    const rheactl = async (...args: string[]) => {
-      const { code, out, err } = await run(PROGRAMS.rheactl, [...flags, ...args], { timeoutMs: LONG_MS });
-      assert.equal(code, 0, out + err);
-      return out;
-    };
+    const rheactl = (...args: string[]) => rheactlOutput([...flags, ...args], { timeoutMs: LONG_MS });
     return { cluster, kv, flags, rheactl };
   }
 

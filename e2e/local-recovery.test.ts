@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { suiteCluster } from "./harness/local-cluster.js";
-import { PROGRAMS, run, until } from "./harness/process.js";
+import { until, rheactlOutput } from "./harness/process.js";
 
 describe("a local cluster that lost two of three data directories", function () {
   this.timeout(180_000);
@@ -23,10 +23,7 @@ describe("a local cluster that lost two of three data directories", function () 
       Promise.resolve(running.status().problems.join().includes("rheactl recover")),
     );
     const flags = ["--yes", "--lost", lost.map(({ name }) => name).join()];
-    const { code, err } = await run(PROGRAMS.rheactl, ["--data-dir", cluster.dataDir, "recover", ...flags], {
-      timeoutMs: 90_000,
-    });
-    assert.equal(code, 0, err);
+    await rheactlOutput(["--data-dir", cluster.dataDir, "recover", ...flags]);
     await until("it is Ready", () => Promise.resolve(running.status().isReady), 60_000);
     assert.deepEqual(
       stores().map(({ name }) => name),

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import type { TlsFiles } from "@rhea/common";
 import { PROGRAMS, launch, type Running } from "./harness/process.js";
 import { etcdctl, isOnPath, startEtcdCluster, stopEtcds, type EtcdCluster } from "./harness/real-etcd.js";
-import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
+import { STORES, TlsCluster } from "./harness/tls-cluster.js";
 import { GUIDE, startHaproxy, type Haproxy } from "./migration/haproxy.js";
 import { AUTH_SETUP, WAIT_MS } from "./migration/move.js";
 import { startWorkload } from "./migration/workload.js";
@@ -33,13 +33,7 @@ describe("the migration guide", function () {
   const from = () => `--from ${urls(etcd.addresses)} ${tls("--from-")} --from-user ${ROOT}`;
   const checks = (name = "app") => `--to ${urls(ports)} --via ${urls([haproxy.address])} ${tls("--to-", name)}`;
 
-  function keyspace(line: string): Running {
-    const files = `--ca-file ${admin.caFile} --cert-file ${admin.certFile} --key-file ${admin.keyFile}`;
-    return launch(
-      PROGRAMS.rheactl,
-      `--pd ${cluster.address(PD)} ${files} --timeout 60s keyspace ${line}`.trim().split(" "),
-    );
-  }
+  const keyspace = (line: string) => launch(PROGRAMS.rheactl, cluster.rheactlArgs(admin, `keyspace ${line}`));
 
   async function follow(line: string): Promise<Running> {
     const running = keyspace(`import ${line} ${from()} --follow --client-ca ${at("company.crt")}`);

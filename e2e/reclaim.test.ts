@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { suiteCluster } from "./harness/local-cluster.js";
-import { PROGRAMS, run, until } from "./harness/process.js";
+import { until } from "./harness/process.js";
 
 const VALUE_BYTES = 512 << 10;
 
@@ -12,7 +12,7 @@ describe("a requested reclaim", function () {
 
   it("frees native keys after rheactl reclaim, and a keyspace's revisions after defrag", async () => {
     const kv = await cluster.start();
-    const { pd = [], processes = [] } = cluster.running?.status() ?? {};
+    const { processes = [] } = cluster.running?.status() ?? {};
     const { statusAddress, etcdAddress } = processes.find(({ role }) => role === "store") ?? assert.fail();
     const metric = async (name: string) => {
       const text = await (await fetch(`http://${statusAddress}/metrics`)).text();
@@ -32,8 +32,7 @@ describe("a requested reclaim", function () {
     await kv.put("k", randomBytes(VALUE_BYTES));
     await stored();
     await kv.delete("k");
-    const { code, out, err } = await run(PROGRAMS.rheactl, ["--pd", pd.join(), "reclaim"], { timeoutMs: 60_000 });
-    assert.equal(code, 0, err);
+    const out = await cluster.rheactl(["reclaim"]);
     assert.match(out, /^STORE +BEFORE +AFTER\nreclaim-store-0 /);
     assert.ok(await isFreed(), out);
 

@@ -1,8 +1,8 @@
 /** Regions of real processes split for what they hold, not for what was written to them. */
 import assert from "node:assert/strict";
 import { folderPerTest } from "@rhea/testkit";
-import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
-import { killAll, until } from "./harness/process.js";
+import { HandCluster } from "./harness/hand-cluster.js";
+import { until } from "./harness/process.js";
 
 describe("the size of a region", function () {
   this.timeout(120_000);
@@ -10,16 +10,12 @@ describe("the size of a region", function () {
 
   beforeEach(async () => {
     cluster = new HandCluster(at(), "a", 1);
-    const [pd = "", store = ""] = await freeAddresses(2);
-    await cluster.start(["pd-0", "store-0"], { "pd-0": pd, "store-0": store });
+    await cluster.start(["pd-0", "store-0"], await cluster.pickAddresses());
     await (
       await cluster.client()
     ).admin.setClusterConfig({ replicas: 1, regionMaxKeys: 1_000, regionMaxBytes: 1 << 20 });
   });
-  afterEach(async () => {
-    await cluster.close();
-    await killAll();
-  });
+  afterEach(() => cluster.close());
   const at = folderPerTest();
 
   const entries = (prefix: string, count: number, bytes: number) =>

@@ -18,7 +18,7 @@ import { WatchRequest } from "@rhea/proto/etcd";
 import { grpcNet } from "@rhea/rpc";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, launch, until, type Running } from "./harness/process.js";
-import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated } from "./harness/tls-cluster.js";
+import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated, tlsFlags } from "./harness/tls-cluster.js";
 
 const WAIT_MS = 60_000;
 const REVOKED = { code: "PERMISSION_DENIED", message: /is revoked/ };
@@ -109,16 +109,12 @@ describe("a revoked certificate", function () {
     return clients.at(-1)!;
   }
 
-  function rheactl({ caFile, certFile, keyFile }: TlsFiles, line: string): Running {
-    const tls = `--ca-file ${caFile} --cert-file ${certFile} --key-file ${keyFile}`;
-    return launch(PROGRAMS.rheactl, `--pd ${cluster.address(PD)} ${tls} --timeout 60s ${line}`.split(" "));
-  }
+  const rheactl = (tls: TlsFiles, line: string) => launch(PROGRAMS.rheactl, cluster.rheactlArgs(tls, line));
 
   async function startGateway(): Promise<void> {
-    const { caFile, certFile, keyFile } = await cluster.certificate("gateway", "gateway");
     gateway = launch(PROGRAMS.gateway, [
       ...["--pd", cluster.address(PD), "--cluster-id", String(CLUSTER_ID), "--address", "127.0.0.1:0"],
-      ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
+      ...tlsFlags(await cluster.certificate("gateway", "gateway")),
       ...["--users-dir", at(), "--heartbeat-ms=100"],
     ]);
     [, gatewayUrl = ""] = await gateway.says(/ready: url (\S+),/, WAIT_MS);

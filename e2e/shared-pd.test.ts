@@ -14,6 +14,7 @@ import { KvMethods, PdMethods } from "@rhea/proto";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, type Member } from "./harness/members.js";
 import { killAll, launch, PROGRAMS, until } from "./harness/process.js";
+import { tlsFlags } from "./harness/tls-cluster.js";
 
 const [HOST, A, B] = [7, 8, 9];
 const validity = () => ({ nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng });
@@ -53,14 +54,6 @@ describe("clusters that share a PD", function () {
     const trusted = role === "admin" && clusterId !== HOST ? own + caOf(HOST).certPem : own;
     return { caFile: write(trusted), certFile: write(certPem), keyFile: write(keyPem) };
   };
-  const tlsFlags = ({ caFile, certFile, keyFile }: TlsFiles, prefix = "--tls.") => [
-    `${prefix}ca-file`,
-    caFile,
-    `${prefix}cert-file`,
-    certFile,
-    `${prefix}key-file`,
-    keyFile,
-  ];
   const startPd = async (...flags: string[]) => {
     const tls = tlsFlags(await certificate(HOST, "pd", "pd-0"));
     const all = ["--cluster-id", String(HOST), ...tls, ...flags];

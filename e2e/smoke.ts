@@ -6,10 +6,11 @@
 import { renameSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { LocalStatus } from "@rhea/operator/env-node";
+import { OperatedCluster, storesOf } from "./harness/local-cluster.js";
 import { fillAndEmpty } from "./smoke/merging.js";
 import { checkRecords, checkScan, importRecords, readRecords } from "./smoke/records.js";
 import { createReport, type StepLog } from "./smoke/report.js";
-import { busiestStore, createFixture, untilHealthy, storesOf, type Fixture } from "./smoke/fixture.js";
+import { busiestStore, untilHealthy, smokeManifest } from "./smoke/fixture.js";
 import { startWriters, type Writers } from "./smoke/writers.js";
 
 const WRITERS = 64;
@@ -22,7 +23,8 @@ const HEALTHY_LIMIT_MS = 20_000;
 const PEERS_LIMIT_MS = 30_000;
 
 const records = readRecords(fileURLToPath(new URL("../package-lock.json", import.meta.url)));
-const fixture = createFixture({ stores: 3 });
+const fixture = new OperatedCluster();
+fixture.write(smokeManifest({ stores: 3 }));
 const report = createReport();
 /** What was written while a store was killed: checked again in every later step. */
 let written: Writers | undefined;
@@ -42,13 +44,13 @@ async function requireAll(log: StepLog): Promise<void> {
 
 async function start(log: StepLog): Promise<void> {
   const begin = performance.now();
-  await fixture.start();
+  await fixture.launch();
   const client = await fixture.client();
   await client.put("smoke/first", "1");
   log.figure("first put acknowledged after", secondsSince(begin));
-  await fixture.cluster().ready(30_000);
+  await fixture.operator.ready(30_000);
   log.figure("Ready after", secondsSince(begin));
-  log.figure("processes", fixture.cluster().status().processes.length);
+  log.figure("processes", fixture.operator.status().processes.length);
 }
 
 async function importAll(log: StepLog): Promise<void> {
@@ -76,7 +78,7 @@ async function split(log: StepLog): Promise<void> {
     await admin.addOperation({ kind: "split", regionId: largest?.regionId ?? 0, origin: "user", reason: "smoke test" });
     while ((await admin.regions()).routes.length === routes.length) await pause(50);
   }
-  const status = await fixture.cluster().until("all regions are healthy", 30_000, ({ isReady, cluster }) => {
+  const status = await fixture.operator.until("all regions are healthy", 30_000, ({ isReady, cluster }) => {
     return isReady && (cluster.regions?.total ?? 0) >= REGIONS;
   });
   log.figure("regions", status.cluster.regions?.total ?? 0);
@@ -90,7 +92,7 @@ async function split(log: StepLog): Promise<void> {
 }
 
 async function killWhileWriting(log: StepLog): Promise<void> {
-  const cluster = fixture.cluster();
+  const cluster = fixture.operator;
   const { routes } = await (await fixture.admin()).regions();
   const regions = routes.map(({ region }) => ({
     regionId: region?.regionId ?? 0,
@@ -131,7 +133,7 @@ async function killWhileWriting(log: StepLog): Promise<void> {
 
 /** Loses the disk of the busiest store and waits for its replacement. */
 async function loseDisk(log: StepLog, lose: (name: string, dataPath: string) => void): Promise<void> {
-  const cluster = fixture.cluster();
+  const cluster = fixture.operator;
   const admin = await fixture.admin();
   const before = cluster.status();
   const victim = busiestStore(before);
@@ -155,7 +157,7 @@ async function loseDisk(log: StepLog, lose: (name: string, dataPath: string) => 
 
 const killAndDelete = (log: StepLog) =>
   loseDisk(log, (name, dataPath) => {
-    fixture.cluster().kill(name, "SIGKILL");
+    fixture.operator.kill(name, "SIGKILL");
     rmSync(dataPath, { recursive: true, force: true });
   });
 
@@ -166,12 +168,12 @@ const renameAndDelete = (log: StepLog) =>
   });
 
 async function scaleOut(log: StepLog): Promise<void> {
-  const cluster = fixture.cluster();
+  const cluster = fixture.operator;
   const before = new Set(cluster.status().processes.map(({ name }) => name));
   const isNew = ({ name }: { readonly name: string }) => !before.has(name);
   const appeared = new Map<string, number>();
   const filled = new Map<string, number>();
-  fixture.want({ stores: 5 });
+  fixture.write(smokeManifest({ stores: 5 }));
   await cluster.until("both new stores have peers", 60_000, (status) => {
     for (const { name, regions = 0 } of storesOf(status).filter(isNew)) {
       if (!appeared.has(name)) appeared.set(name, performance.now());
@@ -189,14 +191,14 @@ async function scaleOut(log: StepLog): Promise<void> {
 }
 
 async function cancelScaleIn(log: StepLog): Promise<void> {
-  const cluster = fixture.cluster();
+  const cluster = fixture.operator;
   const names = (status: LocalStatus) =>
     storesOf(status)
       .map(({ name }) => name)
       .sort()
       .join(", ");
   const before = names(cluster.status());
-  fixture.want({ stores: 4, operationLimit: 1 });
+  fixture.write(smokeManifest({ stores: 4, operationLimit: 1 }));
   let victim = "";
   let first = 0;
   let left = 0;
@@ -208,7 +210,7 @@ async function cancelScaleIn(log: StepLog): Promise<void> {
     first = Math.max(first, left);
     return left < first;
   });
-  fixture.want({ stores: 5, operationLimit: 1 });
+  fixture.write(smokeManifest({ stores: 5, operationLimit: 1 }));
   log.figure("cancelled", `the drain of ${victim} with ${left} of ${first} peers left`);
   if (left === 0) throw new Error("the drain was over before it was cancelled");
   const after = await cluster.until("the drain is taken back", 60_000, ({ isReady, processes }) => {
@@ -220,9 +222,9 @@ async function cancelScaleIn(log: StepLog): Promise<void> {
 }
 
 async function scaleIn(log: StepLog): Promise<void> {
-  const cluster = fixture.cluster();
+  const cluster = fixture.operator;
   const before = cluster.status();
-  fixture.want({ stores: 3 });
+  fixture.write(smokeManifest({ stores: 3 }));
   const after = await cluster.until(
     "two stores are gone",
     60_000,
@@ -238,13 +240,12 @@ async function scaleIn(log: StepLog): Promise<void> {
 
 async function changeOperator(log: StepLog): Promise<void> {
   const pids = () =>
-    fixture
-      .cluster()
+    fixture.operator
       .status()
       .processes.map(({ name, pid }) => `${name} ${pid ?? 0}`)
       .join(", ");
   const before = pids();
-  const refusal = await fixture.start().then(
+  const refusal = await fixture.launch().then(
     () => "none",
     (error: unknown) => (error as Error).message,
   );
@@ -254,17 +255,19 @@ async function changeOperator(log: StepLog): Promise<void> {
   fixture.write(
     "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: smoke }\nspec:\n  stores: { replica: 1 }\n",
   );
-  const wrong = await fixture.cluster().until("the wrong file shows", 10_000, ({ problems }) => problems.length > 0);
+  const wrong = await fixture.operator.until("the wrong file shows", 10_000, ({ problems }) => problems.length > 0);
   log.figure("a wrong file shows as", (wrong.problems[0] ?? "").split("\n").at(-1) ?? "");
-  fixture.want({ stores: 3 });
-  await fixture
-    .cluster()
-    .until("the file is right again", 10_000, ({ problems, isReady }) => isReady && problems.length === 0);
-  await fixture.letGo();
-  await fixture.start();
-  await fixture.cluster().ready(30_000);
+  fixture.write(smokeManifest({ stores: 3 }));
+  await fixture.operator.until(
+    "the file is right again",
+    10_000,
+    ({ problems, isReady }) => isReady && problems.length === 0,
+  );
+  await fixture.operator.detach();
+  await fixture.launch();
+  await fixture.operator.ready(30_000);
   if (pids() !== before) throw new Error(`processes are ${pids()}, were ${before}`);
-  log.figure("processes taken over by the next operator", fixture.cluster().status().processes.length);
+  log.figure("processes taken over by the next operator", fixture.operator.status().processes.length);
   await requireAll(log);
 }
 
@@ -273,10 +276,10 @@ async function restart(log: StepLog): Promise<void> {
   await fixture.stop();
   log.figure("stopped after", secondsSince(begin));
   const again = performance.now();
-  await fixture.start();
+  await fixture.launch();
   log.figure("records read back", await checkRecords(await fixture.client(), records));
   log.figure("all records read again after", secondsSince(again));
-  await fixture.cluster().ready(30_000);
+  await fixture.operator.ready(30_000);
   log.figure("Ready after", secondsSince(again));
   await requireAll(log);
 }
@@ -297,10 +300,10 @@ const STEPS: readonly (readonly [name: string, limitSeconds: number, run: (log: 
   ["fill the cluster, empty it, and see its regions merge", 60, (log) => fillAndEmpty(fixture, log)],
 ];
 
-async function main(smoke: Fixture): Promise<boolean> {
+async function main(smoke: OperatedCluster): Promise<boolean> {
   let isWell = true;
   const onSignal = (signal: NodeJS.Signals) => {
-    void smoke.cleanUp(true).finally(() => process.exit(signal === "SIGINT" ? 130 : 143));
+    void smoke.close(true).finally(() => process.exit(signal === "SIGINT" ? 130 : 143));
   };
   process.on("SIGINT", onSignal);
   process.on("SIGTERM", onSignal);
@@ -310,8 +313,8 @@ async function main(smoke: Fixture): Promise<boolean> {
       else report.leaveOut(name);
     }
   } finally {
-    const kept = await smoke.cleanUp(!isWell);
-    if (kept !== undefined) process.stdout.write(`logs are kept in ${kept}\n`);
+    await smoke.close(!isWell);
+    if (!isWell) process.stdout.write(`logs are kept in ${smoke.folder}\n`);
   }
   return report.close(ALL_LIMIT_SECONDS);
 }

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { timestampParts, type RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { folderPerTest } from "@rhea/testkit";
-import { freeAddresses, HandCluster } from "./harness/hand-cluster.js";
+import { HandCluster } from "./harness/hand-cluster.js";
 import { killAll, PROGRAMS, run, until } from "./harness/process.js";
 
 const KILLS = Number(process.env["RHEA_KILLS"] ?? 4);
@@ -49,9 +49,8 @@ describe("timestamps of real processes", function () {
   it("rise across clients while leaders are killed, and over a restart of all members", async () => {
     const cluster = new HandCluster(at("data"), "t", 3);
     const all = [...MEMBERS, "store-0"];
-    const addresses = await freeAddresses(all.length);
-    const pd = addresses.slice(0, 3);
-    await cluster.start(all, Object.fromEntries(all.map((name, i) => [name, addresses[i] ?? ""])));
+    await cluster.start(all, await cluster.pickAddresses());
+    const pd = cluster.pdAddresses;
     const clients = [await cluster.client(), await connect({ pd, timeoutMs: 30_000 })] as const;
     closing.push(...clients);
     const { seen, stop } = takeWith(clients);

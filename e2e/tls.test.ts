@@ -15,8 +15,8 @@ import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
 import { exportedExpiry, expiryIn } from "./harness/certificate-expiry.js";
 import { launchMember, ready } from "./harness/members.js";
-import { killAll, PROGRAMS, run, until } from "./harness/process.js";
-import { CLUSTER_ID, STORES, untilReplicated } from "./harness/tls-cluster.js";
+import { killAll, PROGRAMS, run, until, rheactlOutput } from "./harness/process.js";
+import { CLUSTER_ID, STORES, untilReplicated, tlsFlags } from "./harness/tls-cluster.js";
 
 const HOUR_MS = 3_600_000;
 const WRITERS = 8;
@@ -91,9 +91,6 @@ describe("a cluster under TLS", function () {
     const [caFile, certFile, keyFile] = ["ca.crt", "tls.crt", "tls.key"].map((file) => join(directory, file));
     return { caFile: caFile ?? "", certFile: certFile ?? "", keyFile: keyFile ?? "" };
   };
-  const flagsOf = ({ caFile, certFile, keyFile }: TlsFiles): string[] => [
-    ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
-  ];
   /** The serial number that a process shows to a new connection. */
   const shown = (name: string): Promise<string | undefined> =>
     new Promise((resolve) => {
@@ -106,7 +103,7 @@ describe("a cluster under TLS", function () {
     });
 
   const start = async (role: "pd" | "store", name: string, ca: KeyPair, more: readonly string[]): Promise<void> => {
-    const flags = ["--log-level", "warn", ...flagsOf(await install(name, ca, [ca])), ...more];
+    const flags = ["--log-level", "warn", ...tlsFlags(await install(name, ca, [ca])), ...more];
     const { address, status } = await ready(launchMember(role, at(name), flags), 30_000);
     addresses.set(name, address);
     statusAddresses.set(name, status);
@@ -131,9 +128,7 @@ describe("a cluster under TLS", function () {
     const kv = await connect({ pd, tls: files });
     client = kv;
     await untilReplicated(kv, 20_000);
-    const rheactl = ["--ca-file", files.caFile, "--cert-file", files.certFile, "--key-file", files.keyFile];
-    const put = await run(PROGRAMS.rheactl, ["--pd", pd.join(","), ...rheactl, "put", "by/rheactl", "1"]);
-    assert.equal(put.code, 0, put.err);
+    await rheactlOutput(["--pd", pd.join(), ...tlsFlags(files, "--"), "put", "by/rheactl", "1"]);
 
     const distrusting = await startWatch(pd, await install("distrusting", first, [first]));
     const distrusted = await startWatch(pd, await install("distrusted", first, [first, second]));

@@ -17,7 +17,6 @@ import {
   TransactionWorkload,
   VERSION_COMMANDS,
 } from "@rhea/history";
-import { FEATURE_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import { paddingOf } from "./consistency/padding.js";
 import { startBackupAgent, type BackupAgent } from "./harness/backup-agent.js";
@@ -71,17 +70,9 @@ describe("transactions on processes that are killed", function () {
     writeFileSync(join(folder, "update.mjs"), TRANSACTION_PROCEDURE);
     cluster = new HandCluster(folder, "txn", 1);
     cluster.storeFlags = ["--procedures", join(folder, "update.mjs"), ...SMALL_BUFFERS];
-    const addresses = await freeAddresses(cluster.members.length);
-    pd = addresses.slice(0, 1);
-    await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
-    await cluster.checkWhole();
-    const { admin } = await cluster.client();
+    const { admin } = await cluster.open();
+    pd = cluster.pdAddresses;
     await admin.setClusterConfig({ mergeAfterMs: 86_400_000 });
-    await until(
-      "the feature level is active",
-      async () => (await admin.clusterInfo()).featureLevel === FEATURE_LEVEL,
-      WAIT_MS,
-    );
     await setBoundary(admin, BOUNDARY, true);
     const [status = ""] = await freeAddresses(1);
     agent = await startBackupAgent(pd, join(folder, "archive"), status);
@@ -90,7 +81,6 @@ describe("transactions on processes that are killed", function () {
   after(async () => {
     await agent?.stop();
     await cluster.close();
-    await cluster.stop(cluster.members, "SIGKILL");
     rmSync(folder, { recursive: true, force: true });
   });
 

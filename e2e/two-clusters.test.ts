@@ -5,7 +5,6 @@
  */
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses, HandCluster, type Addresses } from "./harness/hand-cluster.js";
-import { killAll } from "./harness/process.js";
 
 /** What can differ. `taken`: which of A's processes leave and have B's in their places. */
 const CHOICES = {
@@ -46,10 +45,7 @@ const ORDERS =
 describe("two clusters that get each other's addresses @long", function () {
   this.timeout(process.env["ORDERS"] === "all" ? 7_200_000 : 600_000);
   let clusters: readonly HandCluster[] = [];
-  afterEach(async () => {
-    await Promise.all(clusters.map((cluster) => cluster.close()));
-    await killAll();
-  });
+  afterEach(() => Promise.all(clusters.map((cluster) => cluster.close())));
   const at = folderPerTest();
 
   for (const pdCount of [1, 3] as const) {

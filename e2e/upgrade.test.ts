@@ -15,7 +15,9 @@ import { connect, connectAdmin } from "@rhea/client/env-node";
 import { TRANSACTION_PROCEDURE } from "@rhea/history";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
-import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
+import { setBoundary } from "./harness/boundaries.js";
+import { ready, type Member } from "./harness/members.js";
+import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { startCounters } from "./consistency/counters.js";
 import { MIXED_BOUNDARIES, startMixedClients } from "./consistency/mixed-clients.js";
 import { untilHealthy } from "./smoke/fixture.js";
@@ -36,12 +38,6 @@ const REPLICATED = [
   ["s", "t"],
   ["Ls", "Lt"],
 ] as const;
-
-interface Part {
-  readonly process: Running;
-  readonly address: string;
-  readonly status: string;
-}
 
 /** Undefined where the history does not reach back so far. */
 function previousRelease(): string | undefined {
@@ -83,7 +79,7 @@ describe("an upgrade from the feature level before", function () {
   const procedure = join(folder, "update.mjs");
   const checkout = join(folder, "before");
   const old = { pd: join(checkout, "pd/dist/bin/rhea-pd.js"), store: join(checkout, "store/dist/bin/rhea-store.js") };
-  const parts = new Map<string, Part>();
+  const parts = new Map<string, Member>();
   let admin: Admin | undefined;
   const clients: RheaClient[] = [];
 
@@ -122,8 +118,7 @@ describe("an upgrade from the feature level before", function () {
       ...(isStore ? ["--procedures", procedure] : []),
       ...(members.length === 0 ? [] : [isStore ? "--pd" : "--join", members.join(",")]),
     ]);
-    const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, 60_000);
-    parts.set(name, { process, address, status });
+    parts.set(name, await ready(process, 60_000));
   };
   const page = async (name: string, path: string) =>
     (await fetch(`http://${parts.get(name)?.status ?? ""}${path}`)).text();
@@ -157,22 +152,7 @@ describe("an upgrade from the feature level before", function () {
     return state;
   };
   /** Resolves when a region begins at the key. */
-  const split = (splitKey: string): Promise<true> =>
-    until(
-      `a split at ${splitKey}`,
-      async () => {
-        const { routes } = await calls().regions({ timeoutMs: 10_000 });
-        const starts = routes.map(({ region }) => Buffer.from(region?.startKey ?? "").toString());
-        if (starts.includes(splitKey)) return true;
-        const regionId = routes[starts.findLastIndex((start) => start < splitKey)]?.region?.regionId ?? 0;
-        // Refused while PD is between leaders, or the region between two states: asked again.
-        await calls()
-          .addOperation({ kind: "split", regionId, splitKey }, { timeoutMs: 1_000 })
-          .catch(() => undefined);
-        return undefined;
-      },
-      60_000,
-    );
+  const split = (key: string) => setBoundary(calls(), key, true);
   const calls = (): Admin => (admin ??= connectAdmin({ pd: MEMBERS.map(addressOf) }));
   /** Connects a client of the previous release, and one of this build. */
   const connectBoth = async (): Promise<readonly [RheaClient, RheaClient]> => {

@@ -55,14 +55,7 @@ describe("replicas that differ", function () {
     await cluster.stop();
     for (const ordinal of [1, 2]) await forgeOn(ordinal, "k");
     const kv = await cluster.start();
-    const rheactl = async (line: string) => {
-      const { code, err } = await run(PROGRAMS.rheactl, [
-        "--pd",
-        cluster.running?.status().pd.join() ?? "",
-        ...line.split(" "),
-      ]);
-      assert.equal(code, 0, err);
-    };
+    const rheactl = (line: string) => cluster.rheactl(line.split(" "));
     const results = async () => (await verify()).findings.map(({ result }) => result);
     assert.deepEqual(await results(), ["disputed"]);
     await rheactl("cluster --set schedulingPaused=true");

@@ -4,10 +4,10 @@ import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { runLoad, type Load, type Operation } from "@rhea/cli/load";
 import type { RheaClient } from "@rhea/client";
-import { connect } from "@rhea/client/env-node";
 import type { RheaCluster, RheaClusterSpec } from "@rhea/operator";
-import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
-import { HandCluster, freeAddresses } from "../../e2e/harness/hand-cluster.js";
+import type { LocalCluster } from "@rhea/operator/env-node";
+import { HandCluster } from "../../e2e/harness/hand-cluster.js";
+import { OperatedCluster, resource, type OperatedOptions } from "../../e2e/harness/local-cluster.js";
 import { PD, TlsCluster } from "../../e2e/harness/tls-cluster.js";
 import { residentBytes, withCpu } from "../processes.js";
 import { say } from "../report.js";
@@ -50,29 +50,24 @@ export async function runThenStop<T>(run: () => Promise<T>, stop: () => Promise<
 /** The RheaCluster of one PD member and three stores, with `more` in its spec. */
 export function manifestOf(more: Partial<RheaClusterSpec>): RheaCluster {
   const spec = { pd: { replicas: 1 }, stores: { replicas: STORES }, ...more } as const;
-  return { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec };
+  return resource("RheaCluster", "bench", spec);
 }
 
 /** Starts a cluster as `npm start` does, uses it and removes it. After a failure its folder stays. */
 export async function withCluster<T>(
   use: (subject: LocalSubject) => Promise<T>,
   more: Partial<RheaClusterSpec> = {},
-  options: Partial<Parameters<typeof startLocalCluster>[0]> = {},
+  options: OperatedOptions = {},
 ): Promise<T> {
-  const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const beginMs = performance.now();
-  const cluster = await startLocalCluster({
-    dataDir: join(folder, "data"),
-    source: { cluster: manifestOf(more) },
-    ports: "free",
-    ...options,
-  });
-  let client: RheaClient | undefined;
+  const clientOptions = { timeoutMs: 30_000 };
+  const local = new OperatedCluster({ source: { cluster: manifestOf(more) }, clientOptions, ...options });
+  const cluster = await local.launch();
   let hasFailed = false;
   const run = async (): Promise<T> => {
     try {
-      const { pd } = await cluster.until("PD has an address", 30_000, (status) => status.pd.length > 0);
-      client = await connect({ pd, timeoutMs: 30_000 });
+      await cluster.until("PD has an address", 30_000, (status) => status.pd.length > 0);
+      const client = await local.client();
       await client.put("bench/first", "1");
       const firstPutSeconds = (performance.now() - beginMs) / 1000;
       const { processes } = await cluster.ready(60_000);
@@ -81,16 +76,11 @@ export async function withCluster<T>(
       return await use({ client, pids: pidsOf(processes), stores, cluster, firstPutSeconds });
     } catch (error) {
       hasFailed = true;
-      for (const line of [...cluster.status().problems, `the logs stay below ${folder}`]) say(`    ${line}`);
+      for (const line of [...cluster.status().problems, `the logs stay below ${local.folder}`]) say(`    ${line}`);
       throw error;
-    } finally {
-      await client?.close();
     }
   };
-  return runThenStop(run, async () => {
-    await cluster.stop();
-    if (!hasFailed) rmSync(folder, { recursive: true, force: true });
-  });
+  return runThenStop(run, () => local.close(hasFailed));
 }
 
 /** The same under mutual TLS, which the local operator does not offer. */
@@ -115,13 +105,11 @@ export async function withHandCluster(
 ): Promise<void> {
   const used = folder ?? mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const cluster = new HandCluster(used, "bench", 1);
-  const free = await freeAddresses(cluster.members.length);
-  const addresses = Object.fromEntries(cluster.members.map((member, i) => [member, free[i] ?? ""]));
+  const addresses = await cluster.pickAddresses();
   await runThenStop(
     () => use(cluster, addresses),
     async () => {
-      await cluster.close();
-      await cluster.stop(cluster.members, "SIGTERM");
+      await cluster.close("SIGTERM");
       if (folder === undefined) rmSync(used, { recursive: true, force: true });
     },
   );

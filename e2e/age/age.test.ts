@@ -1,10 +1,7 @@
 /** A small version of `npm run bench -- age`. It counts only LevelDB, which the ballast and raft log would dwarf. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { folderPerTest } from "@rhea/testkit";
-import { PROGRAMS, until } from "../harness/process.js";
+import { until } from "../harness/process.js";
 import { AgeingCluster } from "./ageing-cluster.js";
 import { diskUsage } from "./disk-usage.js";
 
@@ -17,17 +14,11 @@ const SLACK_BYTES = 16 * WRITE_BUFFER_BYTES;
 
 describe("a cluster that has replaced its data 20 times, through a rolling restart", () => {
   let cluster: AgeingCluster;
-  afterEach(() => cluster.stop());
-  const at = folderPerTest();
+  afterEach(() => cluster.close());
 
   it("reads right, holds little more than its live data, and can be restored", async () => {
-    const store = at("store.mjs");
-    writeFileSync(
-      store,
-      `process.argv.push("--leveldb.write-buffer-bytes=${WRITE_BUFFER_BYTES}");
-       await import(${JSON.stringify(pathToFileURL(PROGRAMS.store))});`,
-    );
-    cluster = new AgeingCluster(at(), SIZE, TTL_MS, { programs: { store, pd: PROGRAMS.pd, servesEtcd: true } });
+    const storeFlags = [`--leveldb.write-buffer-bytes=${WRITE_BUFFER_BYTES}`];
+    cluster = new AgeingCluster(SIZE, TTL_MS, { storeFlags });
     const replaceHalf = async (): Promise<void> => {
       for (let count = 0; count < GENERATIONS / 2; count++) await cluster.replaceData();
     };

@@ -3,11 +3,10 @@
  * live data again and again. Every read is checked. `age.test.ts` and `npm run bench -- age` drive and measure it.
  */
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
-import { connect } from "@rhea/client/env-node";
-import { startLocalCluster, type LocalCluster, type LocalStatus } from "@rhea/operator/env-node";
+import type { LocalStatus } from "@rhea/operator/env-node";
+import { OperatedCluster, resource, storesOf, type OperatedOptions } from "../harness/local-cluster.js";
 import { EtcdClient, KeyspaceWorkload } from "./keyspace-workload.js";
 import { QueueWorkload, TtlWorkload } from "./native-workloads.js";
 import { PATIENCE_MS, type Size } from "./workload.js";
@@ -15,31 +14,22 @@ import { PATIENCE_MS, type Size } from "./workload.js";
 export const WORKLOADS = 3;
 const DAY_MS = 86_400_000;
 
-type Options = Pick<Parameters<typeof startLocalCluster>[0], "programs" | "gateway">;
-
-const storesOf = ({ processes }: LocalStatus) => processes.filter(({ role }) => role === "store");
-
 export class AgeingCluster {
   /** The bytes of one generation of values. Every store has a replica of each. */
   readonly liveBytes: number;
-  readonly #file: string;
-  readonly #dataDir: string;
-  readonly #options: Options;
+  readonly #cluster: OperatedCluster;
   readonly #keyspace: KeyspaceWorkload;
   readonly #queue: QueueWorkload;
   readonly #expiring: TtlWorkload;
   readonly #ttlMs: number;
-  #cluster: LocalCluster | undefined;
   #clients: { readonly kv: RheaClient; readonly etcd: EtcdClient } | undefined;
   #generation = -1;
   #restarts = 0;
 
-  /** `folder` is empty, and gets the data and the backup. `size` is that of each workload. */
-  constructor(folder: string, size: Size, ttlMs: number, options: Options) {
+  /** `size` is that of each workload. */
+  constructor(size: Size, ttlMs: number, options: OperatedOptions) {
     this.liveBytes = WORKLOADS * size.keys * size.valueBytes;
-    this.#file = join(folder, "cluster.yaml");
-    this.#dataDir = join(folder, "data");
-    this.#options = options;
+    this.#cluster = new OperatedCluster({ ...options, killOnExit: true, clientOptions: { timeoutMs: PATIENCE_MS } });
     this.#keyspace = new KeyspaceWorkload(size);
     this.#queue = new QueueWorkload(size);
     this.#expiring = new TtlWorkload(size);
@@ -47,7 +37,7 @@ export class AgeingCluster {
   }
 
   get stores(): LocalStatus["processes"] {
-    return storesOf(this.#running.status());
+    return storesOf(this.#cluster.operator.status());
   }
 
   /** Starts the cluster, and writes the live data once. */
@@ -71,7 +61,7 @@ export class AgeingCluster {
   async rollingRestart(): Promise<void> {
     const before = new Set(this.stores.map(({ pid }) => pid));
     this.#writeSpec({ config: { changelog: { keepSeconds: 3_600 + ++this.#restarts } } });
-    await this.#running.until(
+    await this.#cluster.operator.until(
       "every store has restarted",
       PATIENCE_MS,
       (status) => status.isReady && storesOf(status).every(({ pid }) => pid !== undefined && !before.has(pid)),
@@ -83,13 +73,14 @@ export class AgeingCluster {
     // These keys outlast the restore.
     await this.#expiring.replace(this.#connected.kv, this.#generation + 1, DAY_MS);
     const writtenMs = Date.now();
-    await this.#running.until(
+    await this.#cluster.operator.until(
       "the last write is archived",
       PATIENCE_MS,
       ({ cluster }) => Date.parse(cluster.backup?.latestRestorableTime ?? "") > writtenMs,
     );
-    await this.stop();
-    rmSync(this.#dataDir, { recursive: true });
+    this.#connected.etcd.close();
+    await this.#cluster.stop();
+    rmSync(this.#cluster.dataDir, { recursive: true });
     await this.#launch({ restoreFrom: {}, stores: { replicas: 1 }, regions: { replicas: 1 } });
     const { kv, etcd } = this.#connected;
     await this.#keyspace.verify(etcd, this.#generation);
@@ -97,14 +88,9 @@ export class AgeingCluster {
     await this.#expiring.verify(kv);
   }
 
-  async stop(): Promise<void> {
+  async close(): Promise<void> {
     this.#clients?.etcd.close();
-    await this.#clients?.kv.close();
-    await this.#cluster?.stop();
-  }
-
-  get #running(): LocalCluster {
-    return this.#cluster ?? assert.fail("not started");
+    await this.#cluster.close();
   }
 
   get #connected() {
@@ -113,17 +99,14 @@ export class AgeingCluster {
 
   async #launch(changes: object): Promise<void> {
     this.#writeSpec(changes);
-    const paths = { dataDir: this.#dataDir, source: { file: this.#file } };
-    this.#cluster = await startLocalCluster({ ...this.#options, ...paths, ports: "free", killOnExit: true });
-    const { pd } = await this.#cluster.ready(PATIENCE_MS);
+    const kv = await this.#cluster.start(PATIENCE_MS);
     const etcd = new EtcdClient(this.stores.flatMap(({ etcdAddress }) => etcdAddress ?? []));
-    this.#clients = { kv: await connect({ pd, timeoutMs: PATIENCE_MS }), etcd };
+    this.#clients = { kv, etcd };
   }
 
   #writeSpec(changes: object): void {
     const backup = { destination: { directory: { path: "backups" } } };
     const spec = { pd: { replicas: 1 }, stores: { replicas: 3 }, backup, ...changes };
-    const cluster = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "demo" }, spec };
-    writeFileSync(this.#file, JSON.stringify(cluster));
+    this.#cluster.write(resource("RheaCluster", "demo", spec));
   }
 }

@@ -6,11 +6,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
 import { embed } from "@rhea/embedded";
-import { FEATURE_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import { regionsOf, setBoundary } from "../harness/boundaries.js";
-import { freeAddresses, HandCluster } from "../harness/hand-cluster.js";
-import { until } from "../harness/process.js";
+import { HandCluster } from "../harness/hand-cluster.js";
 import { APPLICATIONS, type Program, type Step } from "./programs.js";
 
 const MIN_ROUNDS = 10;
@@ -58,17 +56,9 @@ describe("applications", function () {
 
     before(async () => {
       cluster = new HandCluster(folder, "apps", 1);
-      const addresses = await freeAddresses(cluster.members.length);
-      await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
-      await cluster.checkWhole();
-      kv = await cluster.client();
-      const isActive = async () => (await kv.admin.clusterInfo()).featureLevel === FEATURE_LEVEL;
-      await until("the feature level is active", isActive, 60_000);
+      kv = await cluster.open();
     });
-    after(async () => {
-      await cluster.close();
-      await cluster.stop(cluster.members, "SIGKILL");
-    });
+    after(() => cluster.close());
 
     // A failed test can leave boundaries behind.
     beforeEach(async () => {

@@ -9,8 +9,8 @@ import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { embed } from "@rhea/embedded";
 import { openClientSimulation } from "@rhea/sim";
 import { readProcedures } from "@rhea/store/env-node";
+import { setBoundary } from "../harness/boundaries.js";
 import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
-import { killAll, until } from "../harness/process.js";
 import { untilReplicated } from "../harness/tls-cluster.js";
 import { describeClient, type Backend } from "./client-suite.js";
 
@@ -62,26 +62,13 @@ describeClient("three embedded nodes on LevelDB", (splitKeys) =>
 
 describeClient("processes with PD", (boundaries) =>
   real(async (folder, closers) => {
-    closers.add(killAll);
     const cluster = closers.keep(new HandCluster(folder, "a", 1));
     cluster.storeFlags = ["--procedures", procedures.join()];
-    const addresses = await freeAddresses(cluster.members.length);
-    await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
-    const kv = await cluster.client();
+    const kv = await cluster.open();
     await untilReplicated(kv);
-    for (const splitKey of boundaries) {
-      const isSplit = async () => {
-        const { routes } = await kv.admin.regions();
-        if (routes.some(({ region }) => String(region?.startKey) === splitKey)) return true;
-        // Refused while PD has another operation on the region, this one among them.
-        const regionId = routes.at(-1)?.region?.regionId ?? 0;
-        await kv.admin.addOperation({ kind: "split", regionId, splitKey }).catch(() => undefined);
-        return false;
-      };
-      await until(`a region begins at ${splitKey}`, isSplit, 60_000);
-    }
+    for (const key of boundaries) await setBoundary(kv.admin, key, true);
     // A client that has seen no route yet, so that every case meets the three regions.
-    const pd = addresses.slice(0, 1);
+    const pd = cluster.pdAddresses;
     return [await connect({ pd, timeoutMs }), await connect({ pd, timeoutMs })];
   }),
 );

@@ -30,11 +30,8 @@ describe("coordination on a cluster", function () {
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), "rhea-coordination-"));
     cluster = new HandCluster(folder, "coordination", 1);
-    const free = await freeAddresses(cluster.members.length + 1);
-    address = free.pop()!;
-    await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((member, i) => [member, free[i]!])));
-    await cluster.checkWhole();
-    kv = await cluster.client();
+    kv = await cluster.open();
+    [address = ""] = await freeAddresses(1);
   });
   after(async () => {
     for (const child of children) child.kill("SIGKILL");

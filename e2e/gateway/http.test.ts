@@ -11,9 +11,10 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { RheaClient } from "@rhea/client";
 import { listenOn } from "@rhea/common/env-node";
+import { setBoundary } from "../harness/boundaries.js";
 import { launchGateway } from "../harness/gateway.js";
 import { hasGo } from "../harness/go.js";
-import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
+import { HandCluster } from "../harness/hand-cluster.js";
 import { killAll, until } from "../harness/process.js";
 
 const SCHEMATHESIS = process.env["SCHEMATHESIS"] ?? "";
@@ -34,11 +35,8 @@ describe("the HTTP API of a cluster", function () {
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), "rhea-http-"));
     cluster = new HandCluster(folder, "http", 1);
-    const free = await freeAddresses(cluster.members.length);
-    pd = free[0]!;
-    await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((member, i) => [member, free[i]!])));
-    await cluster.checkWhole();
-    kv = await cluster.client();
+    kv = await cluster.open();
+    pd = cluster.pdAddresses.join();
   });
   after(async () => {
     for (const child of children) child.kill();
@@ -47,17 +45,7 @@ describe("the HTTP API of a cluster", function () {
     rmSync(folder, { recursive: true });
   });
 
-  const split = (splitKey: string) =>
-    until(
-      `a region starts at ${splitKey}`,
-      async () => {
-        const region = (await kv.admin.regions({ startKey: splitKey, limit: 1 })).routes[0]?.region;
-        if (!region || Buffer.from(region.startKey).toString() === splitKey) return Boolean(region);
-        await kv.admin.addOperation({ kind: "split", regionId: region.regionId, splitKey }).catch(() => undefined);
-        return false;
-      },
-      60_000,
-    );
+  const split = (key: string) => setBoundary(kv.admin, key, true);
 
   /** Returns the changes of each event that an example has printed so far. */
   function runExample(program: string, ...args: string[]): Rows[] {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { pickPort } from "@rhea/operator/env-node";
-import { PeerRole, StoreState } from "@rhea/proto";
+import { PeerRole, StoreState, FEATURE_LEVEL } from "@rhea/proto";
 import { launch, PROGRAMS, until, type Running } from "./process.js";
 
 /** Finds addresses on which nobody listens now, and that stay free while their owners are away. */
@@ -58,10 +58,26 @@ export class HandCluster {
     return join(this.#folder, this.#name, member);
   }
 
+  /** Gives every member a free address. */
+  async pickAddresses(): Promise<Addresses> {
+    const free = await freeAddresses(this.members.length);
+    return (this.#addresses = Object.fromEntries(this.members.map((member, i) => [member, free[i] ?? ""])));
+  }
+
+  /** Starts all members, and resolves with the client when they are replicated and at this build's feature level. */
+  async open(): Promise<RheaClient> {
+    await this.start(this.members, await this.pickAddresses());
+    await this.checkWhole();
+    const kv = await this.client();
+    const isActive = async () => (await kv.admin.clusterInfo()).featureLevel === FEATURE_LEVEL;
+    await until("the feature level is active", isActive, 120_000);
+    return kv;
+  }
+
   /** Starts members; those that are not told another address come back at their last one. */
   async start(members: readonly string[], addresses: Addresses = {}): Promise<void> {
     // a client finds stores that moved, but not a PD that moved as a whole
-    if (Object.keys(addresses).length > 0) await this.close();
+    if (Object.keys(addresses).length > 0) await this.#disconnect();
     this.#addresses = { ...this.#addresses, ...addresses };
     const starting = members.map((member) => {
       const process = this.#launch(member);
@@ -149,7 +165,13 @@ export class HandCluster {
     await Promise.any(running.map((process) => process.says(/cluster \d+/, 60_000)));
   }
 
-  async close(): Promise<void> {
+  /** Closes the client, and ends all members. */
+  async close(signal: "SIGTERM" | "SIGKILL" = "SIGKILL"): Promise<void> {
+    await this.#disconnect();
+    await this.stop([...this.#running.keys()], signal);
+  }
+
+  async #disconnect(): Promise<void> {
     const open = this.#client;
     this.#client = undefined;
     await open?.close();

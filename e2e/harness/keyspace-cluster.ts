@@ -208,8 +208,8 @@ export class KeyspaceCluster {
 
   /** Ends all processes. `keepFolder`: for whoever looks into a failure. */
   async close(keepFolder = false): Promise<void> {
+    this.#running.clear();
     await this.#hand.close();
-    await this.stop([...this.#running], "SIGKILL");
     this.#network?.close();
     if (!keepFolder) rmSync(this.folder, { recursive: true, force: true });
   }

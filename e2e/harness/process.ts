@@ -118,6 +118,21 @@ export async function run(
   }
 }
 
+/** Runs `rheactl`, which must succeed, and returns its standard output. */
+export async function rheactlOutput(args: readonly string[], options: Parameters<typeof run>[2] = {}): Promise<string> {
+  const { code, out, err } = await run(PROGRAMS.rheactl, args, { timeoutMs: 90_000, ...options });
+  if (code !== 0) throw new Error(`rheactl ${args.join(" ")} ended with ${code}:\n${out}${err}`);
+  return out;
+}
+
+export function signalIfRunning(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+  }
+}
+
 /** Ends whatever {@link launch} started and still runs. */
 export async function killAll(): Promise<void> {
   for (const child of alive.keys()) child.kill("SIGKILL");

@@ -17,6 +17,11 @@ export const STORES = ["store-0", "store-1", "store-2"];
 
 const validity = () => ({ nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng });
 
+/** With the prefix `--`, they are rheactl's. */
+export function tlsFlags({ caFile, certFile, keyFile }: TlsFiles, prefix = "--tls."): string[] {
+  return [`${prefix}ca-file`, caFile, `${prefix}cert-file`, certFile, `${prefix}key-file`, keyFile];
+}
+
 export class TlsCluster {
   readonly processes = new Map<string, Running>();
   /** Extra flags by member, and extra names for all certificates. Set them before `open`. */
@@ -101,6 +106,11 @@ export class TlsCluster {
     return client;
   }
 
+  /** The arguments for a command of rheactl on this cluster. Words are parted at blanks. */
+  rheactlArgs(tls: TlsFiles, line: string): string[] {
+    return ["--pd", this.address(PD), ...tlsFlags(tls, "--"), "--timeout", "60s", ...line.trim().split(" ")];
+  }
+
   /** Resolves when all stores have a user on disk. */
   async untilKnown(user: string): Promise<void> {
     for (const store of STORES) {
@@ -112,13 +122,12 @@ export class TlsCluster {
   async start(members: readonly string[]): Promise<void> {
     const starting = members.map(async (name) => {
       const role = name === PD ? "pd" : "store";
-      const { caFile, certFile, keyFile } = await this.certificate(role, name);
       const [first, ...others] = [...(role === "store" ? this.#storeNodeFlags : []), PROGRAMS[role]];
       const running = launch(first, [
         ...others,
         ...["--name", name, "--data-dir", this.dataDir(name), "--cluster-id", String(CLUSTER_ID)],
         ...["--address", this.address(name), "--status-address", this.address(name, "status")],
-        ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
+        ...tlsFlags(await this.certificate(role, name)),
         ...(name === "store-2" ? [] : ["--debug-pages"]),
         ...(role === "store" ? ["--pd", this.address(PD), ...this.#storeFlags] : []),
         ...(this.flags[name] ?? []),

@@ -1,5 +1,6 @@
+import type { OperatedCluster } from "../harness/local-cluster.js";
+import { smokeManifest } from "./fixture.js";
 import type { StepLog } from "./report.js";
-import type { Fixture } from "./fixture.js";
 
 const MAX_KEYS = 250;
 const KEYS = 4_000;
@@ -9,15 +10,15 @@ const LEFT = "fill/00000";
  * Fills the cluster until it splits, deletes all but one key, and waits until PD has merged what is left into one
  * region.
  */
-export async function fillAndEmpty(fixture: Fixture, log: StepLog): Promise<void> {
-  const [cluster, client] = [fixture.cluster(), await fixture.client()];
+export async function fillAndEmpty(fixture: OperatedCluster, log: StepLog): Promise<void> {
+  const [cluster, client] = [fixture.operator, await fixture.client()];
   const untilRegions = async (what: string, isSo: (count: number) => boolean) => {
     const status = await cluster.until(what, 40_000, (now) => now.isReady && isSo(now.cluster.regions?.total ?? 0));
     return status.cluster.regions?.total ?? 0;
   };
   await client.deleteRange(undefined, undefined);
   const before = (await client.admin.regions()).routes.length;
-  fixture.want({ stores: 3, regions: { maxKeys: MAX_KEYS } });
+  fixture.write(smokeManifest({ stores: 3, regions: { maxKeys: MAX_KEYS } }));
   await client.putAll(
     Array.from({ length: KEYS }, (_, i) => ({ key: `fill/${String(i).padStart(5, "0")}`, value: `${i}` })),
   );
@@ -27,7 +28,7 @@ export async function fillAndEmpty(fixture: Fixture, log: StepLog): Promise<void
   );
   await client.deleteRange(`${LEFT}\0`, undefined);
   const begin = performance.now();
-  fixture.want({ stores: 3, regions: { maxKeys: MAX_KEYS, merge: { afterSeconds: 1 } } });
+  fixture.write(smokeManifest({ stores: 3, regions: { maxKeys: MAX_KEYS, merge: { afterSeconds: 1 } } }));
   log.figure("regions with one key", await untilRegions("regions have merged", (count) => count === 1));
   log.figure("merged after", `${((performance.now() - begin) / 1000).toFixed(1)} s`);
   const left = (await client.scan()).map(({ key, value }) => `${key.toString()}=${value.toString()}`).join();

@@ -1,13 +1,12 @@
 /** A real kube-apiserver on loopback, and an HTTPS client for it. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
-import { once } from "node:events";
 import { mkdirSync, openSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
-import { createServer, type AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { freePort } from "@rhea/testkit";
 
 const READY_TIMEOUT_MS = 90_000;
 const REQUEST_TIMEOUT_MS = 60_000;
@@ -25,14 +24,6 @@ export function writeCredentials(folder: string): void {
   writeFileSync(`${folder}/sa.pub`, publicKey);
   writeFileSync(`${folder}/sa.key`, privateKey, { mode: 0o600 });
   writeFileSync(`${folder}/tokens.csv`, `${TOKEN},admin,admin,system:masters\n`, { mode: 0o600 });
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), "close");
-  return port;
 }
 
 export class Apiserver {

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { stringify } from "yaml";
 import { CONFIG_MAPS, configMap, list } from "../../etcd-judges/kube-apiserver/config-maps.js";
 import { Apiserver, writeCredentials } from "../../etcd-judges/kube-apiserver/server.js";
+import { resource } from "../../harness/local-cluster.js";
 import {
   checksum,
   conditionOf,
@@ -34,13 +35,6 @@ const MAX_LOSS_MS = 15_000;
 const DATA = { start: "data/", end: "data0" };
 
 type Backup = KubeObject & { readonly status?: { readonly phase?: string; readonly id?: string } };
-
-const resource = (kind: string, name: string, spec: object) => ({
-  apiVersion: "rheakv.io/v1alpha1",
-  kind,
-  metadata: { name },
-  spec,
-});
 
 describe("backup and restore", () => {
   const lane = useLane({ operator: true });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { stringify } from "yaml";
+import { resource } from "../../harness/local-cluster.js";
 import {
   conditionOf,
   etcdGet,
@@ -17,13 +18,6 @@ import {
 
 /** A restore begins two minutes after the former cluster's last point. */
 const WAIT_MS = 300_000;
-
-const resource = (kind: string, name: string, spec: object) => ({
-  apiVersion: "rheakv.io/v1alpha1",
-  kind,
-  metadata: { name },
-  spec,
-});
 
 describe("one manifest for the first day and for a disaster", function () {
   this.timeout(2 * WAIT_MS);

@@ -4,7 +4,6 @@
  */
 import { materializePoint, listPoints, resolvePoint, type Repository, type RestorePoint } from "@rhea/backup";
 import { InvariantError, RheaError } from "@rhea/common";
-import { SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { regionsOf, splitAt } from "../merges/merge-context.js";
 import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
 import { randomKey } from "../world/clients.js";
@@ -27,7 +26,7 @@ type BackupLoad = (typeof BACKUP_LOADS)[number];
 
 /** The log is short, so that a replica that was unreachable needs a snapshot. */
 const RAFT = { tickMs: 40, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
-const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 120_000 };
+const FLAGS = { "kept.ms": 1_000, "sessions.idle-ms": 120_000 };
 const CHAOS_MS = 3_000;
 /** After the faults have ended, a complete point must appear within this time. */
 const RECOVERY_POINT_MS = 15_000;
@@ -57,9 +56,8 @@ export async function runBackupSimulation(
   const epochMs = processEnvironment(sim, "oracle").clock.wallMs();
   const now = (): number => epochMs + queue.nowMs;
   const [states, history] = [new AppliedStates(now), new ClientHistory(now)];
-  const ports: SimEtcdPort[] = [];
-  const cluster = await startCluster(sim, states, ports);
-  const writers = new Writers(cluster, ports, history);
+  const cluster = await startCluster(sim, states);
+  const writers = new Writers(cluster, cluster.ports, history);
   const cutFaults = new CutFaults(cluster);
   const agents = new Agents(cluster, cutFaults);
   agents.start();
@@ -87,7 +85,7 @@ export async function runBackupSimulation(
   return cluster.end(writers);
 }
 
-async function startCluster(sim: SimContext, states: AppliedStates, ports: SimEtcdPort[]): Promise<SmallCluster> {
+async function startCluster(sim: SimContext, states: AppliedStates): Promise<SmallCluster> {
   const { random } = sim;
   const rangeRows = random.pick([2, 2, 512]);
   const cluster = await startSmallCluster(sim, {
@@ -100,13 +98,7 @@ async function startCluster(sim: SimContext, states: AppliedStates, ports: SimEt
       // Small range deletes then take the path of large ones.
       Object.assign(store.engine?.internal(regionId)?.context.limits ?? {}, { rangeRows });
     },
-    overrides: (store, incarnation) => ({
-      openEtcdPort(address, authenticator) {
-        const port = new SimEtcdPort(store.node, incarnation, authenticator, [KEYSPACE]);
-        ports.push(port);
-        return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
-      },
-    }),
+    keyspaces: [KEYSPACE],
   });
   await cluster.until("the keyspace was not created", () =>
     cluster.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 10_000 }).then(() => ""),

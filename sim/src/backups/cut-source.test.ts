@@ -3,7 +3,7 @@ import { cutSource, type Cut, type CutSource } from "@rhea/backup";
 import { createClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
-import { waitFor } from "../merges/merge-context.js";
+import { waitFor, finishCall } from "../merges/merge-context.js";
 import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import { randomLeader } from "../world/sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
@@ -23,12 +23,7 @@ describe("the cut source", () => {
     assert.deepEqual((await take()).gaps, []);
   });
 
-  async function finish<T>(work: Promise<T>): Promise<T> {
-    let isSettled = false;
-    void Promise.allSettled([work]).then(() => (isSettled = true));
-    assert.ok(await waitFor(cluster, 30_000, () => isSettled));
-    return work;
-  }
+  const finish = <T>(call: Promise<T>) => finishCall(cluster, 30_000, call);
 
   const take = (): Promise<Cut> => finish(source.take());
 

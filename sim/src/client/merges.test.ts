@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { KvMethods, type KvRequestsInit } from "@rhea/proto";
-import { retryUntilAccepted, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { retryUntilAccepted, regionsOf, splitAt, waitFor, finishCall } from "../merges/merge-context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
@@ -15,13 +15,7 @@ async function start() {
   const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
   const { pd, admin } = cluster;
   const client = createClient({ pd }, processEnvironment(cluster, "c"));
-  const finish = async <T>(call: Promise<T>): Promise<T> => {
-    let isOver = false;
-    const end = () => (isOver = true);
-    call.then(end, end);
-    assert.ok(await waitFor(cluster, 20_000, () => isOver));
-    return call;
-  };
+  const finish = <T>(call: Promise<T>) => finishCall(cluster, 20_000, call);
   for (const key of ["c", "e"]) assert.ok(await splitAt(cluster, key));
   await finish(client.putAll(KEYS.map((key) => ({ key, value: "0" }))));
   const mergeAll = async () => {

@@ -1,7 +1,7 @@
 /** The calls that restores and recoveries make, against simulated stores and PD. */
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
-import { retryUntilAccepted, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { retryUntilAccepted, regionsOf, splitAt, waitFor, finishCall } from "../merges/merge-context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
@@ -13,13 +13,7 @@ async function start(awaitRestore?: () => boolean) {
   const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT, awaitRestore });
   const { pd } = cluster;
   const env = processEnvironment(cluster, "c");
-  const finish = async <T>(call: Promise<T>): Promise<T> => {
-    let isOver = false;
-    const end = () => (isOver = true);
-    call.then(end, end);
-    assert.ok(await waitFor(cluster, 20_000, () => isOver));
-    return call;
-  };
+  const finish = <T>(call: Promise<T>) => finishCall(cluster, 20_000, call);
   const restartPd = () => {
     cluster.members[0]?.kill();
     cluster.members[0]?.start();

@@ -16,7 +16,7 @@ import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { KeyValue, LeaseGrantRequest, StoredUser } from "@rhea/proto/etcd";
-import { regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { regionsOf, splitAt, finishCall } from "../merges/merge-context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
@@ -32,14 +32,7 @@ async function start(repository: Repository, lateMs = 0) {
   const { pd } = cluster;
   const env = processEnvironment(cluster, "c");
   const [kv, restorer] = [createClient({ pd }, env), createClient({ pd, forRestore: true }, env)];
-  const run = async <T>(work: () => Promise<T>): Promise<T> => {
-    let isOver = false;
-    const end = () => (isOver = true);
-    const result = work();
-    result.then(end, end);
-    assert.ok(await waitFor(cluster, 300_000, () => isOver), cluster.violations.join());
-    return result;
-  };
+  const run = <T>(work: () => Promise<T>) => finishCall(cluster, 300_000, work());
   const readMetadata = async () => {
     const { featureLevel, config } = await kv.admin.clusterInfo();
     return {

@@ -12,13 +12,13 @@ import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js"
 import type { SimContext } from "../world/context.js";
 import { leaders } from "../world/invariants.js";
 import { KeyspaceHistory } from "./history.js";
-import { SimEtcdPort } from "./etcd-port.js";
+import type { SimEtcdPort } from "./etcd-port.js";
 
 /** Longer than a tenant's time slice, so that even a short entry sometimes needs two. */
 const PREEMPTION = { ms: 10, everyReads: 10 } as const;
 /** The log is short, so that a replica that was unreachable needs a snapshot. */
 const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
-const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 60_000 };
+const FLAGS = { "kept.ms": 1_000, "sessions.idle-ms": 60_000 };
 const NAMES = ["a", "a-b", "c"];
 
 /**
@@ -29,8 +29,6 @@ type Phase = "gentle" | "chaos" | "healed";
 
 export interface KeyspaceCluster extends SmallCluster {
   readonly histories: readonly KeyspaceHistory[];
-  /** The etcd endpoints of all incarnations of all stores. */
-  readonly ports: readonly SimEtcdPort[];
   /** The clients' scheduler. */
   readonly scheduler: Scheduler;
   phase: Phase;
@@ -41,14 +39,8 @@ export async function startKeyspaceCluster(sim: SimContext, readMs: number): Pro
   const { queue, random } = sim;
   const names = NAMES.slice(0, random.between(2, 3));
   const recreated = random.pick(names);
-  const ports: SimEtcdPort[] = [];
   const overrides: SimStoreOptions["overrides"] = (store, incarnation) => ({
     env: readMs === 0 ? incarnation.env : { ...incarnation.env, clock: busyClock(store, incarnation, readMs) },
-    openEtcdPort(address, authenticator) {
-      const port = new SimEtcdPort(store.node, incarnation, authenticator, names);
-      ports.push(port);
-      return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
-    },
   });
   const [storeCount, compareMs] = [random.between(4, 5), random.pick([0, 2_000])];
   const cluster = await startSmallCluster(sim, {
@@ -56,12 +48,13 @@ export async function startKeyspaceCluster(sim: SimContext, readMs: number): Pro
     compareMs,
     raft: RAFT,
     flags: FLAGS,
+    keyspaces: names,
     overrides,
     limitMs: 30_000,
   });
   const { scheduler } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const histories = names.map((name) => new KeyspaceHistory(name, name === recreated));
-  return { ...cluster, histories, ports, scheduler, phase: "gentle" };
+  return { ...cluster, histories, scheduler, phase: "gentle" };
 }
 
 /**

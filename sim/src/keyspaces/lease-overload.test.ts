@@ -8,7 +8,6 @@ import { createSimContext } from "../world/context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import type { SimStore } from "../world/sim-store.js";
 import { startSmallCluster } from "../world/small-cluster.js";
-import { SimEtcdPort } from "./etcd-port.js";
 
 /** No overload here causes an election, after which leases would get a grace period. */
 const RAFT = { tickMs: 100, electionTicks: 30, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
@@ -20,12 +19,11 @@ const engineOf = ({ engine }: SimStore) => engine ?? assert.fail("the store is d
 const tenantAt = (store: SimStore, name: string = NAME) => engineOf(store).admission.tenant("keyspace", name);
 
 async function startWorld() {
-  const ports = new Map<SimStore, SimEtcdPort>();
   const spendCpu = new Map<SimStore, (ms: number) => void>();
   const cluster = await startSmallCluster(createSimContext(1), {
     storeCount: 3,
     raft: RAFT,
-    flags: { "etcd.address": "0.0.0.0:2379" },
+    keyspaces: [NAME],
     settings: { leaderBalanceLimit: 0, scatterLimit: 0 },
     overrides(store, incarnation) {
       const { env } = incarnation;
@@ -35,11 +33,6 @@ async function startWorld() {
       return {
         env: { ...env, clock: { wallMs: () => env.clock.wallMs(), monotonicMs } },
         heapLimitBytes: HEAP_BYTES,
-        async openEtcdPort(address, authenticator) {
-          const port = new SimEtcdPort(store.node, incarnation, authenticator, [NAME]);
-          ports.set(store, port);
-          return { address, close: (graceMs) => port.close(graceMs) };
-        },
       };
     },
   });
@@ -62,14 +55,14 @@ async function startWorld() {
     for (const tenant of [...others, tenantAt(store), engineOf(store).admission.tenant("user", "system/anonymous")])
       tenant.run(() => (spendCpu.get(store)?.(8), true), name);
   };
-  return { cluster, client, ports, pass, every, flood, leader, follower, leases: replicaAt(leader).state.leases };
+  return { cluster, client, pass, every, flood, leader, follower, leases: replicaAt(leader).state.leases };
 }
 
 type World = Awaited<ReturnType<typeof startWorld>>;
 
 /** Grants both leases, and renews one through `store`. Returns a function for the longest time without a response. */
-async function holdLease({ cluster: { queue }, ports, pass, every, leases }: World, store: SimStore) {
-  const port = ports.get(store)!;
+async function holdLease({ cluster: { queue, ports }, pass, every, leases }: World, store: SimStore) {
+  const port = ports.findLast(({ node }) => node === store.node)!;
   const ignore = { onMessage: () => undefined, onEnd: () => undefined };
   for (const id of [RENEWED, ABANDONED])
     port.call(NAME, "Lease/LeaseGrant", ignore).send(encodeRequest("LeaseGrant", { id, ttl: TTL_MS / 1_000 }));

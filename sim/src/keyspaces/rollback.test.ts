@@ -11,7 +11,6 @@ import { waitFor } from "../merges/merge-context.js";
 import { createSimContext } from "../world/context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
-import { SimEtcdPort } from "./etcd-port.js";
 
 const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 const SCOPE = { kind: "keyspace", from: NAME, to: NAME } as const;
@@ -19,21 +18,13 @@ const ALL = { key: "\0", rangeEnd: "\0" };
 const STEPS = ["write", "rotateUser", "enableAuth", "archive", "backUpOnce", "delete", "restore", "interrupt"] as const;
 
 async function startWorld(seed: number) {
-  const ports: SimEtcdPort[] = [];
   const cluster = await startSmallCluster(createSimContext(seed), {
     storeCount: 3,
     raft: RAFT,
-    flags: { "etcd.address": "0.0.0.0:2379" },
+    keyspaces: [NAME],
     compareMs: 2_000,
-    overrides: (store, incarnation) => ({
-      async openEtcdPort(address, authenticator) {
-        const port = new SimEtcdPort(store.node, incarnation, authenticator, [NAME]);
-        ports.push(port);
-        return { address, close: (graceMs) => port.close(graceMs) };
-      },
-    }),
   });
-  const { random, pd } = cluster;
+  const { random, pd, ports } = cluster;
   const env = processEnvironment(cluster, "c");
   const client = createClient({ pd, forRestore: true }, env);
   const repository = { store: memoryObjectStore(), codec: objectCodec() };

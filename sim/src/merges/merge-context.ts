@@ -87,6 +87,14 @@ export async function waitFor(
   return true;
 }
 
+/** Advances time until `call` settles, and settles as it does. Throws after `limitMs`, or at a violation. */
+export async function finishCall<T>(cluster: SmallCluster, limitMs: number, call: Promise<T>): Promise<T> {
+  let isSettled = false;
+  void Promise.allSettled([call]).then(() => (isSettled = true));
+  if (await waitFor(cluster, limitMs, () => isSettled)) return call;
+  throw cluster.violations[0] ?? new Error(`a call did not end within ${limitMs} ms`);
+}
+
 /** Whether, on this store, the target has the source's keys. */
 export function hasMerged(store: SimStore | undefined, { source, target }: Pair): boolean {
   const now = store?.engine?.region(target.regionId)?.descriptor;

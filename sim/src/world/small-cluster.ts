@@ -1,5 +1,6 @@
 /** The cluster of most feature simulations: one PD and a few stores. The caller adds clients. */
 import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
+import { SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { Clients, createSimAdmin } from "./clients.js";
 import { ConsensusChecker } from "./consensus-checker.js";
 import { createUntil } from "./progress.js";
@@ -16,6 +17,8 @@ interface SmallClusterOptions {
   readonly raft: SimStoreOptions["raft"];
   readonly flags?: SimStoreOptions["flags"];
   readonly overrides?: SimStoreOptions["overrides"];
+  /** The keyspaces that the stores serve on an etcd port. Default: no such port. */
+  readonly keyspaces?: readonly string[];
   readonly procedures?: SimStoreOptions["procedures"];
   readonly settings?: SimPdOptions["settings"];
   readonly awaitRestore?: SimPdOptions["awaitRestore"];
@@ -29,6 +32,8 @@ interface SmallClusterOptions {
 export interface SmallCluster extends SimCluster {
   /** PD's address. */
   readonly pd: readonly string[];
+  /** The etcd ports of all incarnations of all stores, oldest first. */
+  readonly ports: readonly SimEtcdPort[];
   /** Advances virtual time until `missing` answers "". If it never does, `what` is the simulation's violation. */
   readonly until: (what: string, missing: () => string | Promise<string>) => Promise<void>;
   /**
@@ -44,17 +49,19 @@ export interface SmallCluster extends SimCluster {
 
 /** Resolves when the first region has its replicas, and every command may be used. */
 export async function startSmallCluster(sim: SimContext, options: SmallClusterOptions): Promise<SmallCluster> {
-  const {
-    storeCount,
-    raft,
-    flags,
-    procedures = () => [],
-    settings = {},
-    limitMs = 90_000,
-    onEntries,
-    overrides,
-    compareMs = 0,
-  } = options;
+  const { storeCount, raft, keyspaces, procedures = () => [], settings = {}, limitMs = 90_000 } = options;
+  const { onEntries, compareMs = 0 } = options;
+  const ports: SimEtcdPort[] = [];
+  const flags = { ...(keyspaces && { "etcd.address": "0.0.0.0:2379" }), ...options.flags };
+  const overrides: SimStoreOptions["overrides"] = (store, incarnation) => ({
+    async openEtcdPort(address, authenticator) {
+      const port = new SimEtcdPort(store.node, incarnation, authenticator, keyspaces ?? []);
+      ports.push(port);
+      const drainConnections = () => sim.count(`goAway ${store.node}`);
+      return { address, drainConnections, close: (graceMs) => port.close(graceMs) };
+    },
+    ...options.overrides?.(store, incarnation),
+  });
   const { net, partitions } = sim;
   net.faults.unreliable = [RaftMethods.Messages.path];
   const member = new SimPd({ ...sim, settings, clusterId: 1, awaitRestore: options.awaitRestore }, 1);
@@ -79,6 +86,7 @@ export async function startSmallCluster(sim: SimContext, options: SmallClusterOp
     admin,
     clients: nobody,
     pd,
+    ports,
     until,
     heal() {
       Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });

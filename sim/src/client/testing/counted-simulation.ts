@@ -1,10 +1,8 @@
 /** A simulation of one client and three stores that counts their messages, timers and disk calls. */
 import { promiseHooks } from "node:v8";
-import { createClient } from "@rhea/client";
 import type { DiskFile, Scheduler } from "@rhea/common";
-import { createRandom, settle, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
-import { FaultProxy, PD } from "./fault-proxy.js";
-import { addressOf, engineAddressOf, Stores } from "./stores.js";
+import { settle, TestDisk, type VirtualTime } from "@rhea/testkit";
+import { makeTimedSimulation } from "./timed-simulation.js";
 
 const DELAY_MS = 0.1;
 /**
@@ -92,22 +90,15 @@ async function measure(time: VirtualTime, work: Work, operation: () => Promise<u
 
 /** `splitKeys`: between the regions. `count` tells the work of an operation. */
 export async function makeCountedSimulation(splitKeys: readonly string[]) {
-  const [time, work] = [new VirtualTime(), { ...NO_WORK }];
-  countCalls(time.scheduler, work);
-  const network = new TestNet(time, DELAY_MS);
-  const stores = new Stores(time, network, 3);
-  stores.makeDisk = () => new CountedDisk(work);
-  await new FaultProxy(time, network, stores).start(PD);
-  await stores.start(splitKeys);
+  const work = { ...NO_WORK };
+  const { time, network, connect } = await makeTimedSimulation(splitKeys, DELAY_MS, (stores, { scheduler }) => {
+    countCalls(scheduler, work);
+    stores.makeDisk = () => new CountedDisk(work);
+  });
   network.sim.intercept = (_path, _from, _to, bytes) => {
     work.messages++;
     work.netBytes += bytes.length;
     return bytes;
   };
-  const direct = new Map(stores.ids.map((id) => [addressOf(id), engineAddressOf(id)]));
-  const own = network.of("client");
-  const net = { ...own, connect: (address: string) => own.connect(direct.get(address) ?? address) };
-  const { clock, scheduler } = time;
-  const client = createClient({ pd: [addressOf(PD)] }, { net, clock, scheduler, rng: createRandom(7) });
-  return { time, client, count: (operation: () => Promise<unknown>) => measure(time, work, operation) };
+  return { time, client: connect(), count: (operation: () => Promise<unknown>) => measure(time, work, operation) };
 }

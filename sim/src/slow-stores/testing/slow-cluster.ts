@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { createClient, type RheaClient } from "@rhea/client";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
-import { SimEtcdPort } from "../../keyspaces/etcd-port.js";
 import type { Request } from "../../keyspaces/model.js";
 import { encode } from "../../keyspaces/wire.js";
 import { createSimContext } from "../../world/context.js";
@@ -23,36 +22,26 @@ export const leadersOn = ({ engine }: SimStore): number => engine?.host.stats().
 
 export class SlowCluster {
   readonly sim: SmallCluster;
-  readonly #ports: ReadonlyMap<SimStore, SimEtcdPort>;
   readonly #client: RheaClient;
 
-  constructor(sim: SmallCluster, ports: ReadonlyMap<SimStore, SimEtcdPort>) {
+  constructor(sim: SmallCluster) {
     this.sim = sim;
-    this.#ports = ports;
     this.#client = createClient({ pd: sim.pd }, processEnvironment(sim, "client"));
   }
 
   /** Resolves when the leaders are balanced. */
   static async start(seed: number, { storeCount = 3, regions = 6, keyspaces = 1 } = {}): Promise<SlowCluster> {
-    const ports = new Map<SimStore, SimEtcdPort>();
     const context = createSimContext(seed);
     // Random delays of 50 ms would decide the percentiles.
     context.net.faults.tailRatio = 0;
     const sim = await startSmallCluster(context, {
       storeCount,
       raft: RAFT,
-      flags: { "etcd.address": "0.0.0.0:2379", "sessions.idle-ms": 60_000 },
+      flags: { "sessions.idle-ms": 60_000 },
       settings: { mergeLimit: 0 },
-      overrides: (store, incarnation) => ({
-        async openEtcdPort(address, authenticator) {
-          const port = new SimEtcdPort(store.node, incarnation, authenticator, [KEYSPACE]);
-          ports.set(store, port);
-          const drainConnections = () => context.count(`goAway ${store.node}`);
-          return { address, drainConnections, close: (graceMs) => port.close(graceMs) };
-        },
-      }),
+      keyspaces: [KEYSPACE],
     });
-    const cluster = new SlowCluster(sim, ports);
+    const cluster = new SlowCluster(sim);
     for (let i = 0; i < keyspaces; i++) await cluster.finish(sim.admin.keyspaces.create(`k${i}`, {}, CALL));
     for (let i = 1; i < regions; i += 16)
       await cluster.#split(Array.from({ length: Math.min(16, regions - i) }, (_, j) => keyOf(i + j)));
@@ -117,8 +106,8 @@ export class SlowCluster {
   etcdCall(store: SimStore, request: Request): Promise<void> {
     const { method, bytes } = encode(request);
     return new Promise((resolve, reject) => {
-      this.#ports
-        .get(store)
+      this.sim.ports
+        .findLast(({ node }) => node === store.node)
         ?.call(KEYSPACE, method, {
           onMessage: () => undefined,
           onEnd: ({ code, message }) => (code === 0 ? resolve() : reject(new Error(message))),
@@ -130,8 +119,8 @@ export class SlowCluster {
   /** Watches a key of the keyspace. The result grows by the version of each event, or 0 if the watch ends. */
   watch(store: SimStore, key: string): number[] {
     const versions: number[] = [];
-    this.#ports
-      .get(store)
+    this.sim.ports
+      .findLast(({ node }) => node === store.node)
       ?.call(KEYSPACE, "Watch/Watch", {
         onMessage: (bytes) => versions.push(...WatchResponse.decode(bytes).events.map(({ kv }) => kv?.version ?? 0)),
         onEnd: () => versions.push(0),

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
 import type { Admin } from "@rhea/client";
-import { RheaError } from "@rhea/common";
+import { RheaError, forEachConcurrently } from "@rhea/common";
 import { build } from "esbuild";
 import { launchBrowser } from "../e2e/harness/browser.js";
 import { launchDashboard } from "../e2e/harness/dashboard.js";
@@ -52,14 +52,6 @@ async function measureBundle(): Promise<void> {
   row({ name: "script and styles, gzipped", unit: "KB", measured, goal: 300, better: "less" });
 }
 
-async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
-  const queue = items.values();
-  const worker = async () => {
-    for (const item of queue) await work(item);
-  };
-  await Promise.all(Array.from({ length: CONCURRENCY }, worker));
-}
-
 /**
  * Splits each region at up to 16 of the sorted `keys` that it holds. Returns whether all keys were boundaries already.
  */
@@ -91,8 +83,9 @@ async function populate(admin: Admin): Promise<void> {
   await admin.setClusterConfig({ schedulingPaused: true });
   const names = Array.from({ length: keyspaces }, (_, index) => `tenant-${index}`);
   const existing = new Set(await admin.keyspaces.names());
-  await inParallel(
+  await forEachConcurrently(
     names.filter((name) => !existing.has(name)),
+    CONCURRENCY,
     (name) => admin.keyspaces.create(name, {}, { timeoutMs: LIMIT_MS }),
   );
   say(`    the keyspaces were created after ${number(process.uptime())} s`);

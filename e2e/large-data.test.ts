@@ -13,6 +13,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
+import { forEachConcurrently } from "@rhea/common";
 import { startLocalCluster } from "@rhea/operator/env-node";
 import { PROGRAMS, killAll, launch, run, until, rheactlOutput } from "./harness/process.js";
 
@@ -33,13 +34,8 @@ function valueOf(key: string, version: number): Buffer {
   return Buffer.concat([Buffer.from(`${key} ${version} `), NOISE.subarray(at, at + VALUE_BYTES)]);
 }
 
-async function forEach<T>(items: readonly T[], work: (item: T, at: number) => Promise<unknown>): Promise<void> {
-  const queue = items.entries();
-  const worker = async () => {
-    for (const [at, item] of queue) await work(item, at);
-  };
-  await Promise.all(Array.from({ length: CONCURRENCY }, worker));
-}
+const forEach = <T>(items: readonly T[], work: (item: T, at: number) => Promise<unknown>) =>
+  forEachConcurrently(items, CONCURRENCY, work);
 
 /** The version of each key. */
 type Versions = Map<string, number>;

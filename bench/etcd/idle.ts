@@ -1,5 +1,6 @@
 /** What keyspaces cost that nobody uses, and how soon they are back after a restart. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { forEachConcurrently } from "@rhea/common";
 import type { KeyspaceCluster } from "../../e2e/harness/keyspace-cluster.js";
 import { until } from "../../e2e/harness/process.js";
 import { residentBytes, withCpu } from "../processes.js";
@@ -15,14 +16,6 @@ const GOALS: Readonly<Record<number, { mib: number; cores?: number; seconds?: nu
   100: { mib: 400, cores: 0.1 },
   1000: { mib: 2048, seconds: 60 },
 };
-
-async function inParallel(count: number, work: (index: number) => Promise<unknown>): Promise<void> {
-  let next = 0;
-  const worker = async () => {
-    while (next < count) await work(next++);
-  };
-  await Promise.all(Array.from({ length: AT_A_TIME }, worker));
-}
 
 async function reportUse(name: string, pids: ReadonlyMap<string, number>, seconds: number, count = 0): Promise<void> {
   const { used } = await withCpu(pids, () => sleep(seconds * 1000));
@@ -49,7 +42,7 @@ async function measure(cluster: KeyspaceCluster, count: number, seconds: number)
     return call(connection).finally(() => connection.close());
   };
   const createdMs = performance.now();
-  await inParallel(count, async (index) => {
+  await forEachConcurrently([...Array(count).keys()], AT_A_TIME, async (index) => {
     await cluster.create(nameOf(index));
     await ask(index, (connection) => connection.put("name", Buffer.from(nameOf(index))));
   });
@@ -61,7 +54,7 @@ async function measure(cluster: KeyspaceCluster, count: number, seconds: number)
   await cluster.stop(members, "SIGKILL");
   const beginMs = performance.now();
   await cluster.start(members);
-  await inParallel(count, async (index) => {
+  await forEachConcurrently([...Array(count).keys()], AT_A_TIME, async (index) => {
     const read = async () => [await ask(index, (connection) => connection.get("name"))];
     const [value] = await until(`${nameOf(index)} answers`, () => read().catch(() => undefined), RESTART_LIMIT_MS);
     if (value !== nameOf(index)) throw new Error(`${nameOf(index)} holds ${value ?? "nothing"} after the restart`);

@@ -55,7 +55,7 @@ export type { MemberPorts, PortsConfig } from "./member-ports.js";
 export { createOrderedMap, type OrderedMap } from "./ordered-map.js";
 export { RangeTree } from "./range-tree.js";
 export { setBounded } from "./set-bounded.js";
-export { TaskQueue } from "./task-queue.js";
+export { TaskQueue, forEachConcurrently } from "./task-queue.js";
 export { KeyedQueue } from "./keyed-queue.js";
 export { Semaphore } from "./semaphore.js";
 export { backoffMs, retry, type RetryPolicy } from "./retry.js";

@@ -38,3 +38,16 @@ export class TaskQueue {
     if (this.#pending - this.#waiting.length < this.#options.concurrency) this.#waiting.shift()?.resolve();
   }
 }
+
+/** Calls `work` in order, `concurrency` items at a time. Rejects at the first failure, and cancels nothing. */
+export async function forEachConcurrently<T>(
+  items: readonly T[],
+  concurrency: number,
+  work: (item: T, index: number) => Promise<unknown>,
+): Promise<void> {
+  const remaining = items.entries();
+  const worker = async (): Promise<void> => {
+    for (const [index, item] of remaining) await work(item, index);
+  };
+  await Promise.all(Array.from({ length: concurrency }, worker));
+}

@@ -1,6 +1,7 @@
 /** Uses a keyspace as kube-apiserver does: updates guarded by a revision, paged lists, and periodic compaction. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { forEachConcurrently } from "@rhea/common";
 import { CompareTarget } from "@rhea/proto/etcd";
 import { Connection, below } from "../harness/etcd-connection.js";
 import { PATIENCE_MS, assertValue, batchesOf, keyOf, valueOf, type Size } from "./workload.js";
@@ -57,11 +58,7 @@ export class KeyspaceWorkload {
   async replace(etcd: EtcdClient, generation: number): Promise<void> {
     const { keys } = this.#size;
     for (const batch of batchesOf(0, keys, Math.ceil(keys / COMPACTIONS_PER_GENERATION))) {
-      const remaining = batch.values();
-      const work = async (): Promise<void> => {
-        for (const index of remaining) await this.#update(etcd, keyOf(PREFIX, index), generation);
-      };
-      await Promise.all(Array.from({ length: CONCURRENT_UPDATES }, work));
+      await forEachConcurrently(batch, CONCURRENT_UPDATES, (i) => this.#update(etcd, keyOf(PREFIX, i), generation));
       await this.#compact(etcd);
     }
   }

@@ -1,5 +1,5 @@
 /** `verify`: a consistency check, in which the stores compare the replicas of each region. */
-import { RheaError, toLatin1, overlaps, type KeyRange } from "@rhea/common";
+import { RheaError, toLatin1, overlaps, forEachConcurrently, type KeyRange } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
 import { startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
@@ -88,14 +88,10 @@ async function listRegions(admin: Admin): Promise<RegionRange[]> {
 async function compareAll(context: CommandContext, admin: Admin, regionIds: readonly number[]): Promise<Finding[]> {
   const findings = new Map<number, Finding>();
   const progress = startProgress(context);
-  const waiting = [...regionIds];
-  const work = async (): Promise<void> => {
-    for (let regionId = waiting.shift(); regionId !== undefined; regionId = waiting.shift()) {
-      findings.set(regionId, await compare(admin, regionId));
-      progress.show(`${findings.size} of ${regionIds.length} regions compared`);
-    }
-  };
-  await Promise.all(Array.from({ length: CONCURRENCY }, work));
+  await forEachConcurrently(regionIds, CONCURRENCY, async (regionId) => {
+    findings.set(regionId, await compare(admin, regionId));
+    progress.show(`${findings.size} of ${regionIds.length} regions compared`);
+  });
   progress.clear();
   return regionIds.flatMap((regionId) => findings.get(regionId) ?? []);
 }

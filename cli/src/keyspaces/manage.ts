@@ -1,7 +1,7 @@
 /** `keyspace create`, `list`, `set` and `delete`. */
 import { X509Certificate } from "node:crypto";
 import type { KeyspaceAdmin } from "@rhea/client";
-import { RheaError } from "@rhea/common";
+import { RheaError, forEachConcurrently } from "@rhea/common";
 import { classifyCa } from "@rhea/etcd/files";
 import { KeyspaceState, clientSettingsOf, weightOf, type KeyspaceInfo } from "@rhea/proto";
 import { print, requireConfirmation, type CommandContext } from "../commands/context.js";
@@ -98,12 +98,9 @@ export async function listKeyspaces(context: CommandContext): Promise<void> {
   const { keyspaces } = await context.admin();
   const names = await keyspaces.names();
   const responses = new Map<string, KeyspaceInfo | RheaError | undefined>();
-  const waiting = names.values();
-  const worker = async (): Promise<void> => {
-    for (const name of waiting)
-      responses.set(name, await keyspaces.describe(name).catch((thrown: unknown) => RheaError.from(thrown)));
-  };
-  await Promise.all(Array.from({ length: DESCRIBE_CONCURRENCY }, worker));
+  await forEachConcurrently(names, DESCRIBE_CONCURRENCY, async (name) => {
+    responses.set(name, await keyspaces.describe(name).catch((thrown: unknown) => RheaError.from(thrown)));
+  });
   const records: unknown[] = [];
   const rows: (string | number)[][] = [];
   let failure: RheaError | undefined;

@@ -1,13 +1,12 @@
 /** The audit log of real processes under TLS, on their standard output. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { request, type RequestOptions } from "node:https";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
+import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "./harness/boundaries.js";
 import { until, rheactlOutput } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
@@ -51,7 +50,7 @@ async function newAuthority(name: string, commonName: string) {
 
 describe("the audit log of a cluster", function () {
   this.timeout(150_000);
-  let folder: string;
+  const folder = folderPerSuite();
   let cluster: TlsCluster;
   let root: RheaClient;
   let ca: Buffer;
@@ -72,9 +71,8 @@ describe("the audit log of a cluster", function () {
   }
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-e2e-audit-"));
-    writeFileSync(join(folder, "set.mjs"), PROCEDURE);
-    cluster = new TlsCluster([], ["--audit.enabled", "--etcd.address", "127.0.0.1:0", "--procedures", folder]);
+    writeFileSync(folder("set.mjs"), PROCEDURE);
+    cluster = new TlsCluster([], ["--audit.enabled", "--etcd.address", "127.0.0.1:0", "--procedures", folder()]);
     cluster.flags[PD] = ["--audit.enabled"];
     root = await cluster.open();
     ca = readFileSync((await cluster.certificate("client", "any")).caFile);
@@ -82,10 +80,7 @@ describe("the audit log of a cluster", function () {
     await root.admin.setClusterConfig({ users: { list } });
     await cluster.untilKnown("eve");
   });
-  after(async () => {
-    await cluster.close();
-    rmSync(folder, { recursive: true });
-  });
+  after(() => cluster.close());
 
   it("has one line for each write, also across regions and with a stale route", async () => {
     const ada = await cluster.connect("client", "ada", PATIENT);

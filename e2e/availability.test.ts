@@ -3,11 +3,10 @@
  * Times are generous, as machines are busy; what must not happen is counted.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, statfsSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { statfsSync } from "node:fs";
 import type { RegionRoute, RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
+import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "./harness/boundaries.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
@@ -22,7 +21,7 @@ describe("stores that stop, hang or fill up", function () {
   this.timeout(180_000);
   let pd: Member;
   let stores: Member[] = [];
-  let folder = "";
+  const folder = folderPerSuite();
   let kv: RheaClient | undefined;
 
   const client = (): RheaClient => {
@@ -32,7 +31,7 @@ describe("stores that stop, hang or fill up", function () {
   /** A store has the same address in every life of it. */
   const start = ({ name, address }: { name: string; address?: string }, reserveBytes = 0): Promise<Member> => {
     const flags = ["--pd", pd.address, "--disk.reserve-bytes", String(reserveBytes)];
-    return ready(launchMember("store", join(folder, name), flags, address), WAIT_LIMIT_MS);
+    return ready(launchMember("store", folder(name), flags, address), WAIT_LIMIT_MS);
   };
   const routes = async (): Promise<readonly RegionRoute[]> => (await client().admin.regions()).routes;
   const writeAll = (value: string) =>
@@ -56,8 +55,7 @@ describe("stores that stop, hang or fill up", function () {
     );
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-availability-"));
-    pd = await ready(launchMember("pd", join(folder, "pd-0"), []), WAIT_LIMIT_MS);
+    pd = await ready(launchMember("pd", folder("pd-0"), []), WAIT_LIMIT_MS);
     // A port that the system has chosen may go to any connection while its store is away.
     for (const [i, address] of (await freeAddresses(3)).entries())
       stores.push(await start({ name: `s-${i}`, address }));
@@ -70,7 +68,6 @@ describe("stores that stop, hang or fill up", function () {
   after(async () => {
     await kv?.close();
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   it("are served by others while a leader hangs", async () => {
@@ -102,7 +99,7 @@ describe("stores that stop, hang or fill up", function () {
 
   it("lead nothing while they are short of disk space, and take no writes away", async () => {
     await whole();
-    const { bavail, bsize } = statfsSync(folder);
+    const { bavail, bsize } = statfsSync(folder());
     const restart = async (reserveBytes: number) => {
       const [first] = stores as [Member];
       await first.process.stop("SIGTERM");

@@ -3,11 +3,10 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, readdirSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
-import { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "@rhea/testkit";
+import { hasSeaweedFs, startSeaweedFs, folderPerSuite, type SeaweedFs } from "@rhea/testkit";
 import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, killAll, launch, run, until, rheactlOutput } from "./harness/process.js";
 import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
@@ -50,7 +49,7 @@ async function contentOf(kv: RheaClient, prefix = ""): Promise<string[]> {
 
 describe("backup and restore", function () {
   this.timeout(240_000);
-  let folder: string;
+  const folder = folderPerSuite();
   let source: Awaited<ReturnType<typeof startCluster>>;
   const cleanups: (() => unknown)[] = [];
   let secured: TlsCluster | undefined;
@@ -58,8 +57,7 @@ describe("backup and restore", function () {
   before(async () => {
     // It needs about 15 s to warm up, which the other tests use.
     seaweed = hasSeaweedFs() ? startSeaweedFs() : undefined;
-    folder = mkdtempSync(join(tmpdir(), "rhea-backup-"));
-    source = await startCluster(folder, "source");
+    source = await startCluster(folder(), "source");
     await source.run("split --key b --key n/2");
     await source.kv.putAll(Array.from({ length: 3_000 }, (_, i) => ({ key: `n/${i}`, value: `v${i}` })));
     await source.kv.put(Buffer.of(0xff, 0xff, 0xff), Buffer.of(0, 0xfe));
@@ -72,11 +70,10 @@ describe("backup and restore", function () {
     await source.close();
     await secured?.close();
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   itWithEtcd("restores a cluster with its keyspaces, then one keyspace, and keeps a revoked user out", async () => {
-    const [directory, root] = [join(folder, "whole"), "--user root:secret"];
+    const [directory, root] = [folder("whole"), "--user root:secret"];
     await source.kv.put("expiring", "1", { ttlMs: HOUR_MS });
     const lease = (await etcdctl(source.etcd, "lease grant 600")).split(" ")[1] ?? "";
     const setup = ["user add root:secret", "user grant-role root root", "user add former:secret", "auth enable"];
@@ -85,7 +82,7 @@ describe("backup and restore", function () {
     for (const line of ["put k new", "user delete former"]) await etcdctl(source.etcd, `${root} ${line}`);
     await source.run(`backup run --once --to ${directory}`);
 
-    const target = await startCluster(folder, "target", ["--await-restore"]);
+    const target = await startCluster(folder(), "target", ["--await-restore"]);
     cleanups.push(target.close);
     const restore = `restore --from ${directory} --id ${id} --yes`;
     assert.equal((await target.run(`${restore} --skip-if-restored`))["result"], "restored");
@@ -113,7 +110,7 @@ describe("backup and restore", function () {
 
   it("undoes a mistaken delete from a continuous archive", async () => {
     const { kv } = source;
-    const directory = join(folder, "continuous");
+    const directory = folder("continuous");
     const [status = ""] = await freeAddresses(1);
     const agent = source.launch(`backup run --to ${directory} --interval 200ms --status-listen ${status}`);
     cleanups.push(() => agent.stop("SIGTERM"));
@@ -144,7 +141,7 @@ describe("backup and restore", function () {
 
   it("restores an archive that release 36656d43 wrote", async () => {
     const archive = new URL("../backup/src/repository/fixtures/release-36656d43", import.meta.url).href;
-    const { kv, ...target } = await startCluster(folder, "upgraded", ["--await-restore"]);
+    const { kv, ...target } = await startCluster(folder(), "upgraded", ["--await-restore"]);
     cleanups.push(target.close);
     await target.run(`restore --from ${archive} --yes`);
     for (const line of [/"Pd\/SetRestore".*"end":true.*"outcome":"ok"/, /"keys":\[.*"outcome":"ok"/])
@@ -156,7 +153,7 @@ describe("backup and restore", function () {
   });
 
   it("names a truncated object, and changes nothing", async () => {
-    const directory = join(folder, "damaged");
+    const directory = folder("damaged");
     await source.run(`backup run --once --to ${directory}`);
     const sizeOf = (name: string) => statSync(join(directory, name)).size;
     const [largest = ""] = readdirSync(directory, { recursive: true, encoding: "utf8" }).sort(
@@ -178,8 +175,8 @@ describe("backup and restore", function () {
       process.env = { ...env, ...s3.env };
       cleanups.push(() => (process.env = env));
       const location = (name: string) =>
-        `s3://${s3.bucket}/prod --s3-endpoint ${s3.endpoint} --encryption-key-file ${join(folder, name)}`;
-      for (const name of ["key", "wrong"]) writeFileSync(join(folder, name), randomBytes(32).toString("hex"));
+        `s3://${s3.bucket}/prod --s3-endpoint ${s3.endpoint} --encryption-key-file ${folder(name)}`;
+      for (const name of ["key", "wrong"]) writeFileSync(folder(name), randomBytes(32).toString("hex"));
       await source.kv.admin.setClusterConfig({
         users: { list: [{ name: "app", grants: [{ prefix: "n/", access: "read" }] }] },
       });

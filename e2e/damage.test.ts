@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError, type RheaClient } from "@rhea/client";
+import { folderPerSuite } from "@rhea/testkit";
 import { suiteCluster, untilAllApplied } from "./harness/local-cluster.js";
 import { startLoneStore } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
@@ -88,16 +88,15 @@ describe("a cluster whose disks are hurt", function () {
 
 describe("a store on a small disk", function () {
   this.timeout(120_000);
-  let folder = "";
+  const folder = folderPerSuite();
   let client: RheaClient | undefined;
   let isMounted = false;
   const value = "x".repeat(64 * 1024);
 
   before(function () {
-    folder = mkdtempSync(join(tmpdir(), "rhea-small-"));
-    mkdirSync(join(folder, "disk"));
+    mkdirSync(folder("disk"));
     try {
-      execFileSync("mount", ["-t", "tmpfs", "-o", "size=24m", "none", join(folder, "disk")], { stdio: "ignore" });
+      execFileSync("mount", ["-t", "tmpfs", "-o", "size=24m", "none", folder("disk")], { stdio: "ignore" });
       isMounted = true;
     } catch {
       console.log("      skipped: only root can mount a small disk");
@@ -110,13 +109,12 @@ describe("a store on a small disk", function () {
     await killAll();
   });
   after(() => {
-    if (isMounted) execFileSync("umount", [join(folder, "disk")]);
-    rmSync(folder, { recursive: true, force: true });
+    if (isMounted) execFileSync("umount", [folder("disk")]);
   });
 
   const start = async (name: string, reserveBytes: number) => {
     const reserve = ["--disk.reserve-bytes", String(reserveBytes)];
-    const started = await startLoneStore(join(folder, "disk", name), join(folder, `${name}.json`), ...reserve);
+    const started = await startLoneStore(folder("disk", name), folder(`${name}.json`), ...reserve);
     client = started.kv;
     return started;
   };
@@ -153,7 +151,7 @@ describe("a store on a small disk", function () {
     assert.equal(code, 8, err);
     assert.match(err, /DISK_FAILED: .*ENOSPC|no space left/i);
     await kv.close();
-    execFileSync("mount", ["-o", "remount,size=200m", join(folder, "disk")]);
+    execFileSync("mount", ["-o", "remount,size=200m", folder("disk")]);
     const again = await start("full", 0);
     const keys = Array.from({ length: acknowledged }, (_, i) => `f/${i}`);
     for (const key of keys) assert.equal((await again.kv.get(key))?.length, value.length, key);

@@ -3,11 +3,10 @@
  * the built programs.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
+import { folderPerSuite } from "@rhea/testkit";
 import { launchMember, ready, type Member } from "./harness/members.js";
 import { inClone } from "./harness/page.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
@@ -37,15 +36,14 @@ function selectorsOf(query: string): { name: string; labels: string[] }[] {
 
 describe("monitoring a cluster", function () {
   this.timeout(240_000);
-  let folder: string;
+  const folder = folderPerSuite();
   let pd: Member;
   let store: Member;
   let kv: RheaClient | undefined;
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-monitoring-"));
-    pd = await ready(launchMember("pd", join(folder, "pd"), []), 60_000);
-    store = await ready(launchMember("store", join(folder, "one"), ["--pd", pd.address]), 60_000);
+    pd = await ready(launchMember("pd", folder("pd"), []), 60_000);
+    store = await ready(launchMember("store", folder("one"), ["--pd", pd.address]), 60_000);
     // A call that is resent to a paused store would count twice.
     kv = await connect({ pd: [pd.address], timeoutMs: 60_000, attemptTimeoutMs: 60_000 });
     await kv.put("k", "v");
@@ -53,12 +51,11 @@ describe("monitoring a cluster", function () {
   after(async () => {
     await kv?.close();
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   /** Without an API server it has no clusters to tell of, but it declares its metrics. */
   async function operatorPage(): Promise<string> {
-    const kubeconfig = join(folder, "kubeconfig");
+    const kubeconfig = folder("kubeconfig");
     const config = {
       "current-context": "a",
       contexts: [{ name: "a", context: { cluster: "a", user: "a" } }],

@@ -1,25 +1,19 @@
 /** A real store forgets clients that have gone quiet. Runs the built programs. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { connect } from "@rhea/client/env-node";
 import { nodeClock } from "@rhea/common/env-node";
+import { folderPerSuite } from "@rhea/testkit";
 import { startLoneStore } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
 
 describe("a store with --sessions.idle-ms", function () {
   this.timeout(120_000);
-  let folder: string;
-  before(() => (folder = mkdtempSync(join(tmpdir(), "rhea-sessions-"))));
-  after(async () => {
-    await killAll();
-    rmSync(folder, { recursive: true, force: true });
-  });
+  const folder = folderPerSuite();
+  after(killAll);
 
   it("forgets an idle client, which can write again, and keeps one whose writes may still be repeated", async () => {
     const flags = ["--sessions.idle-ms", "1000"];
-    const { kv, address, status } = await startLoneStore(join(folder, "store"), join(folder, "fake-pd.json"), ...flags);
+    const { kv, address, status } = await startLoneStore(folder("store"), folder("fake-pd.json"), ...flags);
     // By their time of issue, its writes stay young for an hour.
     const clock = { ...nodeClock, wallMs: () => nodeClock.wallMs() + 3_600_000 };
     const ahead = await connect({ stores: [address] }, { clock });

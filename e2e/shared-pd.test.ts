@@ -1,9 +1,7 @@
 /** Three clusters on one PD, each with a CA of its own. Runs the built programs. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync, writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RAFT_PORT_OFFSET, RheaError, callerUri, type TlsFiles } from "@rhea/common";
@@ -11,6 +9,7 @@ import { nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { createCa, issue } from "@rhea/operator";
 import { KvMethods, PdMethods } from "@rhea/proto";
+import { folderPerSuite } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, type Member } from "./harness/members.js";
 import { killAll, launch, PROGRAMS, until } from "./harness/process.js";
@@ -23,7 +22,7 @@ type Ca = Awaited<ReturnType<typeof newCa>>;
 
 describe("clusters that share a PD", function () {
   this.timeout(240_000);
-  let folder = "";
+  const folder = folderPerSuite();
   let pdAddress = "";
   let pd: Member;
   let files = 0;
@@ -33,7 +32,7 @@ describe("clusters that share a PD", function () {
   const caOf = (id: number) => cas.get(id) ?? assert.fail();
   const kv = (id: number) => clients.get(id) ?? assert.fail();
   const write = (text: string) => {
-    const path = join(folder, `${files++}.pem`);
+    const path = folder(`${files++}.pem`);
     writeFileSync(path, text);
     return path;
   };
@@ -57,7 +56,7 @@ describe("clusters that share a PD", function () {
   const startPd = async (...flags: string[]) => {
     const tls = tlsFlags(await certificate(HOST, "pd", "pd-0"));
     const all = ["--cluster-id", String(HOST), ...tls, ...flags];
-    pd = await ready(launchMember("pd", join(folder, "pd-0"), all, pdAddress), 60_000);
+    pd = await ready(launchMember("pd", folder("pd-0"), all, pdAddress), 60_000);
   };
   const rheactl = async (clusterId: number, ...args: string[]) => {
     const tls = tlsFlags(await certificate(clusterId, "admin", "root"), "--");
@@ -85,7 +84,6 @@ describe("clusters that share a PD", function () {
   const isHeard = async (id: number) => (await kv(id).admin.stores())[0]?.connected === true;
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-e2e-shared-"));
     [pdAddress = ""] = await freeAddresses(1);
     for (const id of [HOST, A, B]) cas.set(id, await newCa());
     await startPd();
@@ -95,7 +93,7 @@ describe("clusters that share a PD", function () {
       // All have the same name, and none is told its cluster: its certificate says it.
       const tls = tlsFlags(await certificate(id, "store", "store-0"));
       const flags = ["--pd", pdAddress, "--engine", "memory", ...tls, "--tls.pd-ca-file", write(caOf(HOST).certPem)];
-      stores.set(id, await ready(launchMember("store", join(folder, `${id}`, "store-0"), flags), 90_000));
+      stores.set(id, await ready(launchMember("store", folder(`${id}`, "store-0"), flags), 90_000));
       clients.set(
         id,
         await connect({ pd: [pdAddress], tls: await certificate(id, "admin", "root"), timeoutMs: 60_000 }),
@@ -107,7 +105,6 @@ describe("clusters that share a PD", function () {
   after(async () => {
     for (const client of clients.values()) await client.close();
     await killAll();
-    rmSync(folder, { recursive: true });
   });
 
   it("lets each CA vouch for its own cluster alone", async () => {
@@ -173,7 +170,7 @@ describe("clusters that share a PD", function () {
       assert.match(await metrics(), /^rhea_pd_stores\{guest="9",state="up"\} 1$/m);
 
       await pd.process.stop("SIGKILL");
-      rmSync(join(folder, "pd-0"), { recursive: true });
+      rmSync(folder("pd-0"), { recursive: true });
       await startPd("--initial-state", "lost");
       for (const id of [A, B])
         await kv(HOST).admin.addGuest({ clusterId: id, authorities: caOf(id).certPem, hasData: true });

@@ -3,9 +3,7 @@
  * merge, LevelDB compacts and the backup agent runs. `RHEA_TRANSACTION_SECONDS` sets the least length.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Admin } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
@@ -17,7 +15,7 @@ import {
   TransactionWorkload,
   VERSION_COMMANDS,
 } from "@rhea/history";
-import { createRandom } from "@rhea/testkit";
+import { createRandom, folderPerSuite } from "@rhea/testkit";
 import { paddingOf } from "./consistency/padding.js";
 import { startBackupAgent, type BackupAgent } from "./harness/backup-agent.js";
 import { regionsOf, setBoundary } from "./harness/boundaries.js";
@@ -60,28 +58,26 @@ const succeeds = (call: Promise<unknown>): Promise<boolean> =>
 describe("transactions on processes that are killed", function () {
   this.timeout(SECONDS * 1_000 + 5 * WAIT_MS);
   const random = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1));
-  let folder: string;
+  const folder = folderPerSuite();
   let cluster: HandCluster;
   let pd: string[];
   let agent: BackupAgent | undefined;
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-transactions-"));
-    writeFileSync(join(folder, "update.mjs"), TRANSACTION_PROCEDURE);
-    cluster = new HandCluster(folder, "txn", 1);
-    cluster.storeFlags = ["--procedures", join(folder, "update.mjs"), ...SMALL_BUFFERS];
+    writeFileSync(folder("update.mjs"), TRANSACTION_PROCEDURE);
+    cluster = new HandCluster(folder(), "txn", 1);
+    cluster.storeFlags = ["--procedures", folder("update.mjs"), ...SMALL_BUFFERS];
     const { admin } = await cluster.open();
     pd = cluster.pdAddresses;
     await admin.setClusterConfig({ mergeAfterMs: 86_400_000 });
     await setBoundary(admin, BOUNDARY, true);
     const [status = ""] = await freeAddresses(1);
-    agent = await startBackupAgent(pd, join(folder, "archive"), status);
+    agent = await startBackupAgent(pd, folder("archive"), status);
   });
 
   after(async () => {
     await agent?.stop();
     await cluster.close();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   it("are strictly serializable, keep the bank's total, and leave no key locked", async () => {

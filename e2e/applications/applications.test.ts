@@ -1,12 +1,9 @@
 /** The same programs with the same assertions, however their keys are divided into regions. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
 import { embed } from "@rhea/embedded";
-import { createRandom } from "@rhea/testkit";
+import { createRandom, folderPerSuite } from "@rhea/testkit";
 import { regionsOf, setBoundary } from "../harness/boundaries.js";
 import { HandCluster } from "../harness/hand-cluster.js";
 import { APPLICATIONS, type Program, type Step } from "./programs.js";
@@ -46,16 +43,14 @@ async function runProgram(
 
 describe("applications", function () {
   this.timeout(240_000);
-  let folder: string;
-  before(() => (folder = mkdtempSync(join(tmpdir(), "rhea-applications-"))));
-  after(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = folderPerSuite();
 
   describe("on a cluster", () => {
     let cluster: HandCluster;
     let kv: RheaClient;
 
     before(async () => {
-      cluster = new HandCluster(folder, "apps", 1);
+      cluster = new HandCluster(folder(), "apps", 1);
       kv = await cluster.open();
     });
     after(() => cluster.close());
@@ -81,7 +76,7 @@ describe("applications", function () {
 
     before(async () => {
       kv = await embed({
-        storeEngineOptions: { rocksDBOptions: { dbPath: join(folder, "embedded") }, serverAddress: { port: 0 } },
+        storeEngineOptions: { rocksDBOptions: { dbPath: folder("embedded") }, serverAddress: { port: 0 } },
         splitKeys: APPLICATIONS.flatMap(({ boundaries }) => boundaries),
         logLevel: "error",
         client: { timeoutMs: 30_000 },

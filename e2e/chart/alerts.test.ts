@@ -1,9 +1,8 @@
 /** Runs the chart's alerts under `promtool test rules`. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { areInstalled, render } from "../harness/helm.js";
 import { ALERT_CASES, type Input } from "./alert-cases.js";
 
@@ -32,7 +31,7 @@ function promtoolTest({ alert, annotations }: Rule, input: Input, fires: boolean
 
 describe("the chart's alerts (needs helm and promtool)", () => {
   let rules: Rule[];
-  let folder: string;
+  const folder = folderPerTest();
   before(function () {
     if (!areInstalled("helm", "promtool")) this.skip();
     const object = render({ metrics: { prometheusRule: { enabled: true } } }).find(
@@ -40,8 +39,6 @@ describe("the chart's alerts (needs helm and promtool)", () => {
     );
     rules = (object!.spec as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
   });
-  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "rhea-alerts-"))));
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
   it("all have cases", () => {
     assert.deepEqual(rules.map(({ alert }) => alert).sort(), Object.keys(ALERT_CASES).sort());
@@ -52,10 +49,10 @@ describe("the chart's alerts (needs helm and promtool)", () => {
       const rule = rules.find(({ alert }) => alert === name);
       assert.ok(rule);
       const tests = [...firing, ...quiet].map((input) => promtoolTest(rule, input, firing.includes(input)));
-      writeFileSync(join(folder, "rules.yaml"), JSON.stringify({ groups: [{ name, rules: [rule] }] }));
-      writeFileSync(join(folder, "tests.yaml"), JSON.stringify({ rule_files: ["rules.yaml"], tests }));
+      writeFileSync(folder("rules.yaml"), JSON.stringify({ groups: [{ name, rules: [rule] }] }));
+      writeFileSync(folder("tests.yaml"), JSON.stringify({ rule_files: ["rules.yaml"], tests }));
       const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", "tests.yaml"], {
-        cwd: folder,
+        cwd: folder(),
         encoding: "utf8",
       });
       assert.equal(status, 0, stdout + stderr);

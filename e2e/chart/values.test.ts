@@ -1,8 +1,7 @@
 /** What the real Helm renders from the chart's values, alone and as a subchart. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { parseAllDocuments } from "yaml";
 import { CHART, areInstalled, render, type Manifest } from "../harness/helm.js";
 import { inClone } from "../harness/page.js";
@@ -32,20 +31,18 @@ function assertNoUid(objects: Manifest[]): void {
 
 describe("the chart (needs helm)", function () {
   this.timeout(60_000);
-  let folder: string;
+  const folder = folderPerTest();
   before(function () {
     if (!areInstalled("helm")) this.skip();
   });
-  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "rhea-chart-"))));
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
   function parentChart(dependency: object, values: object = {}): string {
-    cpSync(CHART, join(folder, "charts/rhea"), { recursive: true });
+    cpSync(CHART, folder("charts/rhea"), { recursive: true });
     const dependencies = [{ name: "rhea", version: "*", ...dependency }];
     const chart = { apiVersion: "v2", name: "platform", version: "1.0.0", dependencies };
-    writeFileSync(join(folder, "Chart.yaml"), JSON.stringify(chart));
-    writeFileSync(join(folder, "values.yaml"), JSON.stringify(values));
-    return folder;
+    writeFileSync(folder("Chart.yaml"), JSON.stringify(chart));
+    writeFileSync(folder("values.yaml"), JSON.stringify(values));
+    return folder();
   }
 
   it("omits the UID on request, and by default on OpenShift", () => {
@@ -178,9 +175,9 @@ describe("the chart (needs helm)", function () {
   });
 
   it("renders the same objects from the reused values of 0.1.0, with the image's own UID", () => {
-    cpSync(CHART, folder, { recursive: true });
-    cpSync(inClone("e2e/chart/values-0.1.0.yaml"), join(folder, "values.yaml"));
-    const objects = render(ALL_OBJECTS, folder);
+    cpSync(CHART, folder(), { recursive: true });
+    cpSync(inClone("e2e/chart/values-0.1.0.yaml"), folder("values.yaml"));
+    const objects = render(ALL_OBJECTS, folder());
     assert.deepEqual(objects, render({ ...ALL_OBJECTS, ...NO_UID }));
     assert.equal(deploymentOf(objects).metadata.name, "rhea-operator");
     assert.deepEqual(deploymentOf(objects).spec["selector"], {

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { folderPerSuite } from "@rhea/testkit";
 import { blocksOf, prepareFolder, type Block } from "../harness/page.js";
 import { PROGRAMS } from "../harness/process.js";
 import { Transcript, commandsOf } from "./transcript.js";
@@ -44,26 +44,24 @@ describe("the tutorial", function () {
   this.timeout(4 * WAIT_MS);
   const transcript = new Transcript();
   const terminals = new Map<string, ReturnType<typeof openTerminal>>();
-  let folder: string;
+  const folder = folderPerSuite();
 
   before(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-tutorial-"));
-    mkdirSync(join(folder, "bin"));
+    mkdirSync(folder("bin"));
     for (const name of ["rhea", "rheactl"] as const)
-      writeFileSync(join(folder, "bin", name), `#!/bin/sh\nexec node "${PROGRAMS[name]}" "$@"\n`, { mode: 0o755 });
+      writeFileSync(folder("bin", name), `#!/bin/sh\nexec node "${PROGRAMS[name]}" "$@"\n`, { mode: 0o755 });
     // curl shows a progress meter if its output is not a terminal.
     save(".curlrc", "silent\nshow-error\n");
   });
   after(async () => {
     for (const { child } of terminals.values()) child.kill("SIGINT");
     await Promise.all([...terminals.values()].map(({ closed }) => closed));
-    rmSync(folder, { recursive: true, force: true });
   });
 
   /** Atomically, because the operator watches its file. */
   function save(name: string, text: string): void {
-    writeFileSync(join(folder, "draft"), text);
-    renameSync(join(folder, "draft"), join(folder, name));
+    writeFileSync(folder("draft"), text);
+    renameSync(folder("draft"), folder(name));
   }
 
   async function expectOutput(where: string, shown: string, read: () => Promise<string> | string) {
@@ -75,7 +73,7 @@ describe("the tutorial", function () {
   }
 
   async function outputOf(command: string): Promise<string> {
-    const terminal = openTerminal(folder, command);
+    const terminal = openTerminal(folder(), command);
     await terminal.closed;
     assert.ok(terminal.child.exitCode === 0 || POLLED.test(command), `${command} failed:\n${terminal.output}`);
     return terminal.output;
@@ -86,7 +84,7 @@ describe("the tutorial", function () {
     const expectInTerminal = (shown: string) =>
       expectOutput(where, `...\n${shown}...`, () => terminals.get(name)?.output ?? "");
     if (language === "yaml" || language === "diff") {
-      save(name, language === "yaml" ? code : applyDiff(readFileSync(join(folder, name), "utf8"), code));
+      save(name, language === "yaml" ? code : applyDiff(readFileSync(folder(name), "utf8"), code));
       return;
     }
     if (language === "text") return expectInTerminal(code);
@@ -94,7 +92,7 @@ describe("the tutorial", function () {
     for (const { command, shown } of commandsOf(code)) {
       const local = transcript.localize(command);
       if (name !== "") {
-        terminals.set(name, openTerminal(folder, `exec ${local}`));
+        terminals.set(name, openTerminal(folder(), `exec ${local}`));
         await expectInTerminal(shown);
       } else if (POLLED.test(local)) {
         await expectOutput(where, shown, () => outputOf(local));
@@ -110,7 +108,7 @@ describe("the tutorial", function () {
 
     const [program] = blocksOf("README.md");
     assert.ok(program);
-    save("hello.mjs", prepareFolder(folder) + transcript.localize(program.code));
+    save("hello.mjs", prepareFolder(folder()) + transcript.localize(program.code));
     const claims = [...program.code.matchAll(/\/\/ => (.*\n)/g)].map(([, claim]) => claim);
     assert.equal(await outputOf("node hello.mjs"), claims.join(""));
   });

@@ -1,12 +1,11 @@
 /** The programs of `examples/coordination` on a real cluster, and `rheactl` beside them. */
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { RheaClient, WatchEvent } from "@rhea/client";
+import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "../harness/boundaries.js";
 import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
 import { PROGRAMS, killAll, launch, until } from "../harness/process.js";
@@ -21,15 +20,14 @@ describe("coordination on a cluster", function () {
   this.timeout(300_000);
   const children: ChildProcess[] = [];
   const events: WatchEvent[] = [];
-  let folder: string;
+  const folder = folderPerSuite();
   let cluster: HandCluster;
   let kv: RheaClient;
   let address: string;
   let errors = "";
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-coordination-"));
-    cluster = new HandCluster(folder, "coordination", 1);
+    cluster = new HandCluster(folder(), "coordination", 1);
     kv = await cluster.open();
     [address = ""] = await freeAddresses(1);
   });
@@ -37,7 +35,6 @@ describe("coordination on a cluster", function () {
     for (const child of children) child.kill("SIGKILL");
     await cluster.close();
     await killAll();
-    rmSync(folder, { recursive: true });
   });
 
   const start = (program: string, line: string) =>

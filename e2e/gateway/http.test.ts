@@ -1,16 +1,15 @@
 /** The HTTP API of a real cluster, as other languages and tools see it. */
 import assert from "node:assert/strict";
 import { execFile, spawn, type ChildProcess } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pipeline } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { RheaClient } from "@rhea/client";
 import { listenOn } from "@rhea/common/env-node";
+import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "../harness/boundaries.js";
 import { launchGateway } from "../harness/gateway.js";
 import { hasGo } from "../harness/go.js";
@@ -27,14 +26,13 @@ type Rows = readonly { readonly key: string; readonly value: string }[];
 describe("the HTTP API of a cluster", function () {
   this.timeout(180_000);
   const children: ChildProcess[] = [];
-  let folder: string;
+  const folder = folderPerSuite();
   let cluster: HandCluster;
   let pd: string;
   let kv: RheaClient;
 
   before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-http-"));
-    cluster = new HandCluster(folder, "http", 1);
+    cluster = new HandCluster(folder(), "http", 1);
     kv = await cluster.open();
     pd = cluster.pdAddresses.join();
   });
@@ -42,7 +40,6 @@ describe("the HTTP API of a cluster", function () {
     for (const child of children) child.kill();
     await cluster.close();
     await killAll();
-    rmSync(folder, { recursive: true });
   });
 
   const split = (key: string) => setBoundary(kv.admin, key, true);
@@ -64,7 +61,7 @@ describe("the HTTP API of a cluster", function () {
       assert.ok(readFileSync(example(file), "utf8").trimEnd().split("\n").length < 30);
     // The flags of .ci/install, whose builds have compiled the standard library.
     for (const name of ["update", "watch"])
-      await exec("go", ["build", "-gcflags=all=-dwarf=false", "-o", join(folder, name), example(`${name}.go`)], {
+      await exec("go", ["build", "-gcflags=all=-dwarf=false", "-o", folder(name), example(`${name}.go`)], {
         env: { ...process.env, CGO_ENABLED: "0" },
       });
     let gateway = await launchGateway(pd);
@@ -82,9 +79,9 @@ describe("the HTTP API of a cluster", function () {
       const outputs = [
         runExample("bash", example("tour.sh"), url),
         runExample("python3", example("tour.py"), url),
-        runExample(join(folder, "watch"), url),
+        runExample(folder("watch"), url),
       ];
-      await exec(join(folder, "update"), [url]);
+      await exec(folder("update"), [url]);
       await until("all examples watch", async () => outputs.every((events) => events.length > 0), 60_000);
       assert.deepEqual(
         String(await kv.get("demo/visitors"))
@@ -153,7 +150,7 @@ describe("the HTTP API of a cluster", function () {
     const seed = process.env["SEED"] ?? process.env["DEFAULT_SEED"] ?? "1";
     const flags = ["--checks", "all", "--max-examples", "25", "--seed", seed];
     const args = ["--config-file", here("schemathesis.toml"), "run", `${url}/openapi.json`, ...flags];
-    await exec(SCHEMATHESIS, args, { cwd: folder }).catch((error: unknown) =>
+    await exec(SCHEMATHESIS, args, { cwd: folder() }).catch((error: unknown) =>
       assert.fail(`${String(error)}${(error as { stdout: string }).stdout}`),
     );
   });

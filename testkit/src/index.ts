@@ -2,7 +2,7 @@
  * testkit: virtual time, randomness, network and disk, all driven by one event queue and one seed. For tests only: no
  * program imports it. It knows the interfaces of `@rhea/common` and nothing of raft, stores or clusters.
  */
-export { folderPerTest } from "./env-node/folder-per-test.js";
+export { folderPerSuite, folderPerTest } from "./env-node/folder-per-test.js";
 export { freePort } from "./env-node/free-port.js";
 export { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "./env-node/seaweedfs.js";
 export { EventQueue } from "./event-queue.js";

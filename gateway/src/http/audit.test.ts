@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { ROUTES } from "../routes/index.js";
 import { useGateways } from "../testing/gateways.js";
 
@@ -9,13 +8,13 @@ const SECRET = "s3cr3t";
 
 describe("the gateway's audit log @slow", function () {
   const start = useGateways(this);
-  let folder: string;
+  const folder = folderPerTest();
   let gateway: Awaited<ReturnType<typeof start>>;
 
   /** Stops the gateway, which flushes its log. */
   async function lines(): Promise<string[]> {
     await gateway.running.close();
-    const text = readFileSync(join(folder, "audit"), "utf8");
+    const text = readFileSync(folder("audit"), "utf8");
     assert.ok(!text.includes(SECRET));
     return text
       .trimEnd()
@@ -28,10 +27,8 @@ describe("the gateway's audit log @slow", function () {
   }
 
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-audit-"));
-    gateway = await start("--audit.enabled", "--audit.file", join(folder, "audit"));
+    gateway = await start("--audit.enabled", "--audit.file", folder("audit"));
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
 
   it("takes every route but a GET for a write", () => {
     for (const { operation, method, isWrite } of ROUTES) assert.equal(isWrite, method !== "GET", operation);
@@ -39,7 +36,7 @@ describe("the gateway's audit log @slow", function () {
 
   it("has reads with --audit.reads", async () => {
     await gateway.running.close();
-    gateway = await start("--audit.enabled", "--audit.reads", "--audit.file", join(folder, "audit"));
+    gateway = await start("--audit.enabled", "--audit.reads", "--audit.file", folder("audit"));
     await gateway.send("PUT /v1/kv/read", SECRET);
     await gateway.send("GET /v1/kv/read");
     await gateway.transact({ gets: [{ key: "read" }] });

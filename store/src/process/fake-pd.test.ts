@@ -1,29 +1,26 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { RheaError, loadConfig, silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { grpcNet, memberNet } from "@rhea/rpc";
 import { RaftMethods } from "@rhea/proto";
+import { folderPerTest } from "@rhea/testkit";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import { STORE_CONFIG } from "./config.js";
 import { startStore } from "./start-store.js";
 
 describe("a store with a fake PD and a cluster key, whose peer has never answered", function () {
   this.timeout(60_000);
-  let root: string;
+  const root = folderPerTest();
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "rhea-fake-pd-"));
-    writeFileSync(join(root, "key"), "k".repeat(32));
+    writeFileSync(root("key"), "k".repeat(32));
   });
-  afterEach(() => rmSync(root, { recursive: true }));
 
   /** Starts it, and says whether it refuses a stream of raft from a caller without the key. */
   async function refusesRaft(...flags: string[]): Promise<boolean> {
-    const own = ["--name", "a", "--data-dir", root, "--address", "127.0.0.1:0", "--engine", "memory"];
+    const own = ["--name", "a", "--data-dir", root(), "--address", "127.0.0.1:0", "--engine", "memory"];
     const config = loadConfig(STORE_CONFIG, {
-      argv: [...own, "--cluster-key-file", join(root, "key"), ...flags],
+      argv: [...own, "--cluster-key-file", root("key"), ...flags],
       env: {},
     });
     const { net } = memberNet(config, "store", silentLogger);

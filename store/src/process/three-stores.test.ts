@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError, sleep } from "@rhea/common";
 import { nodeScheduler } from "@rhea/common/env-node";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
-import { freePort } from "@rhea/testkit";
+import { freePort, folderPerSuite } from "@rhea/testkit";
 import { KvCaller } from "../env-node/testing/kv-caller.js";
 import { startStoreProcess, type StoreProcess } from "../env-node/testing/store-process.js";
 
@@ -13,7 +12,7 @@ const REGION = { regionId: 2, confVer: 1, version: 1 };
 
 describe("three store processes with a fake PD @slow", function () {
   this.timeout(90_000);
-  let root: string;
+  const root = folderPerSuite();
   let ports: number[];
   const stores = new Map<number, StoreProcess>();
   const callers = new Map<number, KvCaller>();
@@ -23,8 +22,8 @@ describe("three store processes with a fake PD @slow", function () {
       name: `store-${n}`,
       address: `127.0.0.1:${ports[n - 1] ?? 0}`,
       "status-address": "127.0.0.1:0",
-      "data-dir": join(root, `store-${n}`),
-      "fake-pd": join(root, "fake-pd.json"),
+      "data-dir": root(`store-${n}`),
+      "fake-pd": root("fake-pd.json"),
       "log-level": "error",
       "raft.tick-ms": "50",
       // One of the three keeps its data in memory: the engines may be mixed.
@@ -56,7 +55,6 @@ describe("three store processes with a fake PD @slow", function () {
   const get = async (key: string) => (await anywhere((caller) => caller.get(REGION, key))).value;
 
   before(async () => {
-    root = mkdtempSync(join(tmpdir(), "rhea-three-"));
     ports = [await freePort(), await freePort(), await freePort()];
     const fakePd = {
       clusterId: 1,
@@ -66,13 +64,12 @@ describe("three store processes with a fake PD @slow", function () {
       ],
       initialState: "new",
     };
-    writeFileSync(join(root, "fake-pd.json"), JSON.stringify(fakePd));
+    writeFileSync(root("fake-pd.json"), JSON.stringify(fakePd));
     await Promise.all([start(1), start(2), start(3)]);
   });
   after(async () => {
     for (const caller of callers.values()) caller.close();
     await Promise.all([...stores.values()].map((store) => store.end("SIGKILL")));
-    rmSync(root, { recursive: true });
   });
 
   it("serve puts and gets, keep every acknowledged write over kill -9 of the leader, and take it back", async () => {
@@ -91,7 +88,7 @@ describe("three store processes with a fake PD @slow", function () {
   });
 
   it("write nothing that another user of the machine can read", () => {
-    const directory = join(root, "store-1");
+    const directory = root("store-1");
     for (const name of ["", ...readdirSync(directory, { recursive: true }).map(String)])
       assert.equal((statSync(join(directory, name), { throwIfNoEntry: false })?.mode ?? 0) & 0o077, 0, name);
   });
@@ -133,19 +130,19 @@ describe("three store processes with a fake PD @slow", function () {
 
   it("stop with the exit code of DISK_LOST when the directory is renamed under the process", async () => {
     await put("d", "4");
-    renameSync(join(root, "store-3"), join(root, "elsewhere"));
+    renameSync(root("store-3"), root("elsewhere"));
     assert.equal(await stores.get(3)?.ended, 7);
-    renameSync(join(root, "elsewhere"), join(root, "store-3"));
+    renameSync(root("elsewhere"), root("store-3"));
     await start(3);
   });
 
   it("do not start on the key-value engine of another store", async () => {
     for (const id of [2, 1]) await stores.get(id)?.end("SIGTERM");
-    const engineOf = (id: number) => join(root, `store-${id}`, "data", "leveldb");
+    const engineOf = (id: number) => root(`store-${id}`, "data", "leveldb");
     const swap = () => {
-      renameSync(engineOf(2), join(root, "aside"));
+      renameSync(engineOf(2), root("aside"));
       renameSync(engineOf(1), engineOf(2));
-      renameSync(join(root, "aside"), engineOf(1));
+      renameSync(root("aside"), engineOf(1));
     };
     swap();
     await assert.rejects(start(1), /leveldb belongs to another store/);
@@ -157,13 +154,13 @@ describe("three store processes with a fake PD @slow", function () {
     await assert.rejects(
       startStoreProcess({
         name: "store-1",
-        "data-dir": join(root, "store-1"),
-        "fake-pd": join(root, "fake-pd.json"),
+        "data-dir": root("store-1"),
+        "fake-pd": root("fake-pd.json"),
         "status-address": "127.0.0.1:0",
       }),
       /ended with 3: .*LOCKED/s,
     );
-    const config = join(root, "bad.yaml");
+    const config = root("bad.yaml");
     writeFileSync(config, "name: x\nraft:\n  tickms: 5\n");
     await assert.rejects(startStoreProcess({ config }), /ended with 2: .*bad.yaml:3:3/s);
   });

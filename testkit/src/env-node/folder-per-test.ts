@@ -7,8 +7,21 @@ import { join } from "node:path";
  * test. The folder is removed by an `afterEach`, so declare those that close its files before this.
  */
 export function folderPerTest(): (...names: string[]) => string {
+  return temporaryFolder(afterEach);
+}
+
+/** The same with one folder for all tests of a `describe`. It is removed after the suite's other hooks. */
+export function folderPerSuite(): (...names: string[]) => string {
+  return temporaryFolder((remove) =>
+    before(function () {
+      this.test?.parent?.afterAll(remove);
+    }),
+  );
+}
+
+function temporaryFolder(atEnd: (remove: () => void) => void): (...names: string[]) => string {
   let folder: string | undefined;
-  afterEach(() => {
+  atEnd(() => {
     if (folder !== undefined) rmSync(folder, { recursive: true });
     folder = undefined;
   });

@@ -1,0 +1,49 @@
+/** The tests that every kind of feature simulation has. `WORLD=n` replaces them with a replay of that seed. */
+import assert from "node:assert/strict";
+import type { SimulationReport } from "../../world/store-simulation.js";
+import { CAMPAIGN_TIMEOUT_MS } from "../campaign-process.js";
+
+type Run = (seed: number) => Promise<SimulationReport>;
+
+interface Campaign {
+  readonly run: Run;
+  /** A range such as `1-8`, or one seed. */
+  readonly seeds: string;
+  /** Counts that some world must have, or the campaign tests less than it says. One seed alone is exempt. */
+  readonly sometimes?: readonly string[];
+  /** The fewest acknowledged calls per world, on average. The same exemption applies. */
+  readonly minCompleted?: number;
+}
+
+export function itReplays(run: Run, seed: number): void {
+  it(`world ${seed} replays exactly`, async () => {
+    const report = await run(seed);
+    assert.equal(report.failure, undefined);
+    assert.deepEqual(await run(seed), report, "the world depends on something that is not its seed");
+  }).timeout(CAMPAIGN_TIMEOUT_MS);
+}
+
+/** `sample`: for a costly campaign, the seeds of a further test without the title's `@long`. */
+export function itHolds(title: string, campaign: Campaign & { readonly sample?: string }): void {
+  const { run, seeds, sample, sometimes = [], minCompleted = 0 } = campaign;
+  if (process.env["WORLD"] !== undefined) {
+    itReplays(run, Number(process.env["WORLD"]));
+    return;
+  }
+  if (sample !== undefined) itHolds(title.replace("@long", `(seeds ${sample})`), { run, seeds: sample });
+  const [first = 1, last = first] = seeds.split("-").map(Number);
+  assert.ok(first <= last, `"${seeds}" is no range of seeds, such as 1-8`);
+  it(title, async () => {
+    const unseen = new Set(sometimes);
+    let calls = 0;
+    for (let seed = first; seed <= last; seed++) {
+      const { failure, faults, completed } = await run(seed);
+      assert.equal(failure, undefined, `${failure ?? ""}; replay this file with WORLD=${seed}`);
+      for (const name of Object.keys(faults)) unseen.delete(name);
+      calls += completed;
+    }
+    if (first === last) return;
+    assert.deepEqual([...unseen], [], "these never happened");
+    assert.ok(calls >= minCompleted * (last - first), `only ${calls} calls were acknowledged`);
+  }).timeout(CAMPAIGN_TIMEOUT_MS + 120_000 * (last - first + 1));
+}

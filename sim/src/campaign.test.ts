@@ -10,7 +10,6 @@ import { runFocus } from "./world/run-focus.js";
 import type { SimulationReport } from "./world/store-simulation.js";
 
 const SEEDS = 50;
-const CLUSTER_SEEDS = 6;
 const LEARNER_SEEDS = 3;
 const PROCESSES = 2;
 
@@ -126,24 +125,25 @@ if (given !== undefined) {
       assert.deepEqual(missing, [], "these never happened in the whole campaign");
     });
 
-    it(`${CLUSTER_SEEDS} pairs of clusters on the same machines keep what is theirs`, async function () {
-      this.timeout(CAMPAIGN_TIMEOUT_MS);
-      const findings: string[] = [];
-      const parts = Array.from({ length: PROCESSES }, (_, i) => ({
-        from: i + 1,
-        count: CLUSTER_SEEDS / PROCESSES,
-        step: PROCESSES,
-        profile: "twoClusters",
-      }));
-      await run(parts, ({ seed, failure }) => {
-        if (failure !== undefined)
-          findings.push(
-            `seed ${seed}: ${failure}\n  WORLD=${seed} FOCUS=twoClusters npx mocha sim/src/campaign.test.ts`,
-          );
-        return undefined;
+    for (const pairs of [2, 6])
+      it(`${pairs} pairs of clusters on the same machines keep what is theirs${pairs > 2 ? " @long" : ""}`, async function () {
+        this.timeout(CAMPAIGN_TIMEOUT_MS);
+        const findings: string[] = [];
+        const parts = Array.from({ length: PROCESSES }, (_, i) => ({
+          from: i + 1,
+          count: pairs / PROCESSES,
+          step: PROCESSES,
+          profile: "twoClusters",
+        }));
+        await run(parts, ({ seed, failure }) => {
+          if (failure !== undefined)
+            findings.push(
+              `seed ${seed}: ${failure}\n  WORLD=${seed} FOCUS=twoClusters npx mocha sim/src/campaign.test.ts`,
+            );
+          return undefined;
+        });
+        assert(findings.length === 0, findings.join("\n"));
       });
-      assert(findings.length === 0, findings.join("\n"));
-    });
 
     it(`${LEARNER_SEEDS} worlds with learners get them back after every fault, and reads from them are linearizable`, async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);

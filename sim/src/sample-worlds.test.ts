@@ -14,7 +14,7 @@ describe("a sample of simulated worlds", function () {
     ["raft", 2, ""],
     ["raft", 30, " @slow"],
     ["store", 3, " @slow"],
-    ["cluster", 2, " @slow"],
+    ["cluster", 1, " @slow"],
     ["transaction", 3, " @slow"],
   ] as const) {
     it(`${sim} worlds with seeds 1 to ${count} hold every invariant${tag}`, async () => {

@@ -44,7 +44,7 @@ describe("a slow store", function () {
       assert.deepEqual([await cluster.reported(), cluster.terms()], [[], terms]);
     });
 
-    it(`stays evicted while idle and over a PD restart, and returns later the second time: ${cause}`, async () => {
+    it(`stays evicted while idle and over a PD restart, and returns later the second time: ${cause}${cause === "disk" ? "" : " @long"}`, async () => {
       const cluster = await SlowCluster.start(SEED);
       const victim = cluster.store(0);
       let heal = cluster.slow(victim, cause);

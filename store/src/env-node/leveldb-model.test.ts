@@ -255,5 +255,5 @@ describe("the leveldb engine against a map", function () {
   }
 
   it("agrees through compactions into deeper levels", () => run(240, 120));
-  it("agrees over a longer life @slow", () => run(Number(process.env["RHEA_ENGINE_STEPS"] ?? 1_200), 300));
+  it("agrees over a longer life @long", () => run(Number(process.env["RHEA_ENGINE_STEPS"] ?? 1_200), 300));
 });

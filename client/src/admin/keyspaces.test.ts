@@ -41,6 +41,23 @@ describe("calls that manage keyspaces", () => {
     assert.deepEqual(asked, ["a", "b", "c", "c"]);
   });
 
+  it("give a batch of rows more time on a slow link", async () => {
+    const time = new VirtualTime();
+    const uploadMs = 30_000;
+    const pd = {
+      header: { clusterId: 1 },
+      call: async () => ({ stores: [{ store: { address: "a" } }] }),
+      async callAt(...[, , , { timeoutMs }]: [string, unknown, unknown, { timeoutMs: number }]) {
+        await sleep(time.scheduler, Math.min(uploadMs, timeoutMs));
+        if (timeoutMs < uploadMs) throw new RheaError("DEADLINE_EXCEEDED", "still uploading");
+        return {};
+      },
+    } as unknown as PdClient;
+    const dependencies = { clock: time.clock, scheduler: time.scheduler, rng: createRandom(1) };
+    const calls = keyspaceCalls(pd, () => ({ timeoutMs: 300_000 }), dependencies);
+    await assert.doesNotReject(time.finish(calls.load({ name: "k", id: 1 }, {})));
+  });
+
   for (const [what, unreachable, pauseMs, expected] of [
     ["go straight to the leader of a loading keyspace", "", 0, "pd a b b b"],
     ["keep away from a leader that only other stores reach", "b", 0, "pd a b pd c c c"],

@@ -141,6 +141,7 @@ export interface KeyspaceAdmin {
 
 /** The timeout per store. It lets a call try three stores within its default 10 s. */
 const ATTEMPT_MS = 4_000;
+const UPLOADS = new Set<KeyspaceAction | undefined>([KeyspaceAction.KEYSPACE_LOAD, KeyspaceAction.KEYSPACE_REPLAY]);
 const PAUSE_MS = 200;
 /** After this long without a response, PD is asked again which stores are up. */
 const HINT_MS = 2_000;
@@ -151,16 +152,18 @@ type Dependencies = Pick<Environment, "scheduler" | "rng" | "clock">;
 
 /** Lets the hundreds of calls of a restore go straight to the keyspace's leader, without asking PD. */
 interface StoreHints {
+  /** By the name of a keyspace that is loading, since several may load at once. */
+  readonly leaders: Map<string, string>;
   /** By store ID, as PD last listed them. */
   addresses: ReadonlyMap<number, string>;
-  /** Where the last call succeeded, or the leader that its response named. */
+  /** Where the last call succeeded. */
   next: { readonly address: string; readonly atMs: number } | undefined;
   /** By address. A leader that has failed is not preferred for a while, because other stores may still reach it. */
   readonly avoidedUntilMs: Map<string, number>;
 }
 
 export function keyspaceCalls(pd: PdClient, withTimeout: WithTimeout, dependencies: Dependencies): KeyspaceAdmin {
-  const hints: StoreHints = { addresses: new Map(), next: undefined, avoidedUntilMs: new Map() };
+  const hints: StoreHints = { addresses: new Map(), next: undefined, leaders: new Map(), avoidedUntilMs: new Map() };
   const manage = (request: ManageKeyspaceRequestInit, options: CallOptions | undefined) =>
     callAnyStore(pd, { ...dependencies, hints }, request, withTimeout(options));
   return {
@@ -251,7 +254,9 @@ async function callAnyStore(
   }
   const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
   const isHintFresh = clock.monotonicMs() - (hints.next?.atMs ?? -Infinity) < HINT_MS;
-  let address = hints.next?.address;
+  const { name = "" } = request;
+  let address = hints.leaders.get(name) ?? hints.next?.address;
+  let attemptMs = ATTEMPT_MS;
   for (let attempt = 0; ; attempt++) {
     if (attempt === (isHintFresh ? 1 : 0)) hints.addresses = await listStores(pd, { ...options, timeoutMs: leftMs() });
     const candidates = [...hints.addresses.values()];
@@ -260,7 +265,7 @@ async function callAnyStore(
     address = candidates[index % candidates.length];
     if (address === undefined) throw new RheaError("UNAVAILABLE", "the cluster has no store yet; retry when one is up");
     try {
-      const timeoutMs = Math.min(ATTEMPT_MS, leftMs());
+      const timeoutMs = Math.min(attemptMs, leftMs());
       // The cluster's ID is known only after the first call to PD.
       const named = { ...request, clusterId: pd.header.clusterId };
       const info = await pd.callAt(address, KeyspaceMethods.Manage, named, { ...options, timeoutMs });
@@ -268,11 +273,16 @@ async function callAnyStore(
       const isLoading = info.state === KeyspaceState.KEYSPACE_LOADING;
       const leader = isLoading ? hints.addresses.get(info.leaderStoreId) : undefined;
       const isUsable = leader !== undefined && clock.monotonicMs() >= (hints.avoidedUntilMs.get(leader) ?? -Infinity);
-      hints.next = { address: isUsable ? leader : address, atMs: clock.monotonicMs() };
+      if (isUsable) hints.leaders.set(name, leader);
+      else hints.leaders.delete(name);
+      hints.next = { address, atMs: clock.monotonicMs() };
       return info;
     } catch (thrown) {
       hints.next = undefined;
+      hints.leaders.delete(name);
       const error = RheaError.from(thrown);
+      // On a slow link, the upload alone may need longer.
+      if (error.code === "DEADLINE_EXCEEDED" && UPLOADS.has(request.action)) attemptMs *= 4;
       const isRetryable = error.retryable || error.code === "DEADLINE_EXCEEDED";
       if (isRetryable) hints.avoidedUntilMs.set(address, clock.monotonicMs() + AVOID_MS);
       if (!isRetryable || pd.isClosed || clock.monotonicMs() + PAUSE_MS >= endMs) throw error;

@@ -87,7 +87,7 @@ describe("a region's fence", () => {
     const options = {
       permissionsOf: () => permissionsOf([{ prefix: "", access: "write" }]),
     } as unknown as StoreEngineOptions;
-    const user = { role: "client", name: "app" } as const;
+    const user = { role: "client", name: "app", clusterId: 1 } as const;
     const results = [
       ...[CommandKind.CMD_FENCE, CommandKind.CMD_MIRROR].map((kind) =>
         admitCommand(toBytes(Command, { kind }), user, options),

@@ -6,7 +6,7 @@ import { firstReadable, readManifest, type Origin } from "./manifest.js";
 import { rfc3339, type ManifestEntry } from "./names.js";
 import { mapConcurrently } from "./read-ahead.js";
 import { MAX_POINT_GAP_MS, type PointSelector, type Repository } from "./restore-point.js";
-import { SiteReader, bestInformed, siteOf, type Epoch } from "./sites.js";
+import { SiteReader, bestInformed, hasHead, siteOf, type Epoch } from "./sites.js";
 
 /** A copy that outlives its source by this much may have replaced it, as in a migration. */
 const MAX_COPY_LEAD_MS = 24 * 3_600_000;
@@ -137,7 +137,7 @@ async function primariesAt(
     );
   return (clusterId = 0) => {
     const site = siteOf(sites, clusterId);
-    const epoch = site && bestInformed(site, sites).epochs.findLast((each) => each.sinceMs < atMs && hasArchived(each));
+    const epoch = site && bestInformed(site, sites).epochs.findLast((each) => each.sinceMs < atMs && (hasHead(sites, each) || hasArchived(each)));
     return epoch?.clusterId ?? clusterId;
   };
 }

@@ -22,7 +22,7 @@ export interface Epoch {
   readonly sinceMs: number;
   /** The manifest with whose data it began. The first epoch has none. */
   readonly manifest?: string;
-  /** For a switchover: where timestamps continue, and the object with the held locks. */
+  /** For a switchover: where timestamps continue, and the object with the held locks and the expired keys. */
   readonly handover?: { readonly timestampsEndMs: number; readonly locks: string };
   /** For a forced failover: what it added to the counters. */
   readonly margins?: { readonly revision: number; readonly sequence: number };
@@ -92,6 +92,13 @@ export function withEpoch(record: SiteRecord, next: Omit<Epoch, "epoch">): Epoch
 /** A record of the cluster's group. A former member may have none of its own. */
 export function siteOf(sites: readonly SiteRecord[], id: number): SiteRecord | undefined {
   return sites.find((site) => [site, ...site.epochs].some(({ clusterId }) => clusterId === id));
+}
+
+/** Whether the epoch's primary has announced a complete point. Unlike a point's time, this depends on no clock. */
+export function hasHead(sites: readonly SiteRecord[], { epoch, clusterId }: Epoch): boolean {
+  return sites.some(
+    (site) => site.clusterId === clusterId && currentEpoch(site).epoch === epoch && site.head !== undefined,
+  );
 }
 
 /** The record that knows the newest epoch. If two failovers began the same one, the lower cluster ID wins. */

@@ -1340,6 +1340,7 @@ export interface Read {
   withRevisions: boolean;
   snapshot: SnapshotRead | null;
   rowKind: string;
+  expiredOnly: boolean;
   shortPages: boolean;
 }
 export interface ReadInit {
@@ -1358,6 +1359,7 @@ export interface ReadInit {
   readonly withRevisions?: boolean | undefined;
   readonly snapshot?: SnapshotReadInit | null | undefined;
   readonly rowKind?: string | undefined;
+  readonly expiredOnly?: boolean | undefined;
   readonly shortPages?: boolean | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
@@ -1805,12 +1807,14 @@ export interface SetRestoreRequest {
   backup: string;
   end: boolean;
   force: boolean;
+  generation: number;
 }
 export interface SetRestoreRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
   readonly backup?: string | undefined;
   readonly end?: boolean | undefined;
   readonly force?: boolean | undefined;
+  readonly generation?: number | undefined;
 }
 export declare const SetRestoreRequest: MessageCodec<SetRestoreRequest, SetRestoreRequestInit>;
 export interface SetRestoreResponse {
@@ -3035,6 +3039,7 @@ export interface PdBootstrapRecord {
   createdAt: number;
   restore: PdRestore | null;
   restoredFrom: string;
+  gateGeneration: number;
 }
 export interface PdBootstrapRecordInit {
   readonly clusterId?: number | undefined;
@@ -3042,6 +3047,7 @@ export interface PdBootstrapRecordInit {
   readonly createdAt?: number | undefined;
   readonly restore?: PdRestoreInit | null | undefined;
   readonly restoredFrom?: string | undefined;
+  readonly gateGeneration?: number | undefined;
 }
 export declare const PdBootstrapRecord: MessageCodec<PdBootstrapRecord, PdBootstrapRecordInit>;
 export interface PdIdWindow {

@@ -2336,6 +2336,7 @@ function readRead(r) {
   let $reservation = null;
   let $shortPages = false;
   let $rowKind = "";
+  let $expiredOnly = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2355,12 +2356,13 @@ function readRead(r) {
       case 162: { const end = r.enter(); $reservation = readKeyReservation(r); r.leave(end); break; }
       case 192: $shortPages = r.bool(); break;
       case 202: $rowKind = r.stringVerify(); break;
+      case 208: $expiredOnly = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, reservation: $reservation, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, rowKind: $rowKind, shortPages: $shortPages };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, reservation: $reservation, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, rowKind: $rowKind, expiredOnly: $expiredOnly, shortPages: $shortPages };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, reservation: $reservation, shortPages: $shortPages, rowKind: $rowKind }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, reservation: $reservation, shortPages: $shortPages, rowKind: $rowKind, expiredOnly: $expiredOnly }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -2377,6 +2379,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($reservation != null) writeKeyReservation($reservation, w.uint32(162).fork()).ldelim();
   if ($shortPages != null && $shortPages !== false) w.uint32(192).bool($shortPages);
   if ($rowKind != null && $rowKind !== "") w.uint32(202).string($rowKind);
+  if ($expiredOnly != null && $expiredOnly !== false) w.uint32(208).bool($expiredOnly);
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };
@@ -3246,6 +3249,7 @@ function readSetRestoreRequest(r) {
   let $backup = "";
   let $end = false;
   let $force = false;
+  let $generation = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3253,16 +3257,18 @@ function readSetRestoreRequest(r) {
       case 18: $backup = r.stringVerify(); break;
       case 24: $end = r.bool(); break;
       case 32: $force = r.bool(); break;
+      case 40: $generation = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, backup: $backup, end: $end, force: $force };
+  return { header: $header, backup: $backup, end: $end, force: $force, generation: $generation };
 }
-function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, force: $force }, w = new Writer()) {
+function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, force: $force, generation: $generation }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($backup != null && $backup !== "") w.uint32(18).string($backup);
   if ($end != null && $end !== false) w.uint32(24).bool($end);
   if ($force != null && $force !== false) w.uint32(32).bool($force);
+  if ($generation != null && $generation !== 0) w.uint32(40).uint64($generation);
   return w;
 }
 export const SetRestoreRequest = { encode: writeSetRestoreRequest, decode: (bytes) => readSetRestoreRequest(readerOf(bytes)) };
@@ -5642,6 +5648,7 @@ function readPdBootstrapRecord(r) {
   let $createdAt = 0;
   let $restore = null;
   let $restoredFrom = "";
+  let $gateGeneration = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -5650,17 +5657,19 @@ function readPdBootstrapRecord(r) {
       case 24: $createdAt = r.uint64(); break;
       case 34: { const end = r.enter(); $restore = readPdRestore(r); r.leave(end); break; }
       case 42: $restoredFrom = r.stringVerify(); break;
+      case 48: $gateGeneration = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom };
+  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration };
 }
-function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom }, w = new Writer()) {
+function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($firstRegion != null) writeRegion($firstRegion, w.uint32(18).fork()).ldelim();
   if ($createdAt != null && $createdAt !== 0) w.uint32(24).uint64($createdAt);
   if ($restore != null) writePdRestore($restore, w.uint32(34).fork()).ldelim();
   if ($restoredFrom != null && $restoredFrom !== "") w.uint32(42).string($restoredFrom);
+  if ($gateGeneration != null && $gateGeneration !== 0) w.uint32(48).uint64($gateGeneration);
   return w;
 }
 export const PdBootstrapRecord = { encode: writePdBootstrapRecord, decode: (bytes) => readPdBootstrapRecord(readerOf(bytes)) };

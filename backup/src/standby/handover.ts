@@ -39,10 +39,15 @@ export function isCaughtUp({ position }: SiteRecord, newest: ManifestEntry): boo
 
 export const asksForPromotion = ({ role, wantsPrimary }: SiteRecord): boolean => role === "Standby" && wantsPrimary;
 
-/** Backups leave locks out. Their leases count from now, so they end no earlier on the successor. */
+/**
+ * Backups leave locks out. Their leases count from now, so they end no earlier on the successor. Expired keys that await
+ * the sweep are listed too: their copies last longer by the standby's lag, and would return.
+ */
 async function archiveLocks({ site, repository }: Dependencies): Promise<string> {
   const { record, generation } = site;
   const block = new RowBlockWriter();
+  for await (const rows of site.calls.rows(ROW_KINDS.values.prefix, ALL_KEYS, { ...site.call, expiredOnly: true }))
+    for (const row of rows) block.add(row);
   for await (const rows of site.calls.rows(ROW_KINDS.locks.prefix, ALL_KEYS, site.call))
     for (const row of rows) block.add(row);
   return putSiteObject(repository, { ...record, generation }, "locks", block.finish());
@@ -74,7 +79,7 @@ export async function handOver(dependencies: Dependencies, successorId: number):
     await pause(env.scheduler, HANDOVER_POLL_MS / 2, signal);
   }
   await site.setMode(FenceMode.FENCE_MIRROR);
-  const handover = { timestampsEndMs: await site.calls.closeGate(site.call), locks };
+  const handover = { timestampsEndMs: await site.calls.closeGate(site.generation, site.call), locks };
   await site.update({
     role: "Standby",
     head: undefined,

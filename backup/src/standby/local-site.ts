@@ -83,7 +83,7 @@ export class LocalSite {
     // Each is worth having if the other fails.
     const results = await Promise.allSettled([
       this.calls.setFences(ALL_KEYS, { generation: this.generation, mode }, this.call),
-      this.setGate(mode),
+      mode === FenceMode.FENCE_OPEN ? this.setGate(mode) : this.calls.closeGate(this.generation, this.call),
     ]);
     for (const result of results) if (result.status === "rejected") throw result.reason;
     this.mode = mode;
@@ -92,8 +92,8 @@ export class LocalSite {
   /** The gate stops timestamps, and tells the operator and etcd's clients. A rebuild of PD opens it. */
   async setGate(mode: FenceMode): Promise<void> {
     const isClosed = (await this.client.admin.clusterInfo(this.call)).restore?.backup === STANDBY_GATE;
-    if (mode !== FenceMode.FENCE_OPEN && !isClosed) await this.calls.closeGate(this.call);
-    if (mode === FenceMode.FENCE_OPEN && isClosed) await this.client.admin.endRestore(STANDBY_GATE, this.call);
+    if (mode !== FenceMode.FENCE_OPEN && !isClosed) await this.calls.closeGate(this.generation, this.call);
+    if (mode === FenceMode.FENCE_OPEN && isClosed) await this.calls.openGate(this.generation, this.call);
   }
 
   /** Forgets a standby's position if a forced recovery has changed a region, so that all rows are compared again. */

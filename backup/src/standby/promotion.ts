@@ -26,23 +26,24 @@ function wholePosition({ record: { position, applying } }: LocalSite): Position 
   throw refusal("OPERATION_REFUSED", `the standby cannot be promoted, because ${why}`);
 }
 
-async function begin(site: LocalSite, epochs: readonly Epoch[], locks: readonly StoredRow[]): Promise<void> {
+async function begin(site: LocalSite, epochs: readonly Epoch[], handedOver: readonly StoredRow[]): Promise<void> {
   const revision = wholePosition(site).highestRevision;
-  const kind = ROW_KINDS.locks.prefix;
-  async function* rows(): Batches<StoredRow> {
-    yield locks;
+  const replaced = [engineRange(ROW_KINDS.locks.prefix, ALL_KEYS)];
+  async function* rowsOf(kind: string): Batches<StoredRow> {
+    yield handedOver.filter(({ key }) => key.startsWith(kind));
   }
-  await mirrorRows(site, { kind, rows: rows(), replaced: [engineRange(kind, ALL_KEYS)], revision, nowMs: () => 0 });
+  for (const { prefix: kind } of [ROW_KINDS.values, ROW_KINDS.locks])
+    await mirrorRows(site, { kind, rows: rowsOf(kind), replaced, revision, nowMs: () => 0 });
   const fences = await site.calls.fences(ALL_KEYS, site.call);
   const highest = fences.reduce((max, fence) => Math.max(max, fence.revision), revision);
   const promotedRevision = highest + REVISION_HEADROOM + (epochs.at(-1)?.margins?.revision ?? 0);
   await site.update({ role: "Promoting", epochs, promotedRevision });
 }
 
-/** For the successor in a switchover. It takes over the locks that were held. */
+/** For the successor in a switchover. It takes over the locks that were held, and deletes expired keys. */
 export async function beginTakeover(site: LocalSite, repository: Repository, locksObject: string): Promise<void> {
-  const locks = [...decodeRowBlock(await readObject(repository, locksObject))].filter((row) => row.kind === "put");
-  await begin(site, site.record.epochs, locks);
+  const rows = [...decodeRowBlock(await readObject(repository, locksObject))].filter((row) => row.kind === "put");
+  await begin(site, site.record.epochs, rows);
 }
 
 /** A cluster that was restored from the primary has newer data, and no failover would fence it. */

@@ -161,7 +161,7 @@ export class SiteAgent {
     const { clusterId } = await site.client.admin.clusterInfo(site.call);
     const own = site.stored ?? siteOf(sites, clusterId);
     if (own !== undefined && currentEpoch(bestInformed(own, sites)).clusterId !== clusterId)
-      await site.calls.closeGate(site.call);
+      await site.calls.closeGate(site.generation, site.call);
   }
 
   /** Gives a cluster its record once it has a standby or is to become one. */

@@ -53,9 +53,15 @@ export class StandbyCalls {
   }
 
   /** Closes PD's restore gate. Resolves to a Unix time above that of every timestamp which PD has issued. */
-  async closeGate(options: CallOptions): Promise<number> {
-    const request = { header: this.#pd.header, backup: STANDBY_GATE };
+  async closeGate(generation: number, options: CallOptions): Promise<number> {
+    const request = { header: this.#pd.header, backup: STANDBY_GATE, generation };
     return (await this.#pd.call(PdMethods.SetRestore, request, this.#withTimeout(options))).timestampsEndMs;
+  }
+
+  /** Rejects with OPERATION_REFUSED if the gate was closed at a later generation. */
+  async openGate(generation: number, options: CallOptions): Promise<void> {
+    const request = { header: this.#pd.header, backup: STANDBY_GATE, generation, end: true };
+    await this.#pd.call(PdMethods.SetRestore, request, this.#withTimeout(options));
   }
 
   /** The fences of the regions in a range, in any order. */
@@ -88,10 +94,15 @@ export class StandbyCalls {
   }
 
   /** Pages through the rows of one kind, in key order. */
-  async *rows(rowKind: string, range: KeyRange, options: CallOptions): AsyncGenerator<StoredRow[]> {
+  async *rows(
+    rowKind: string,
+    range: KeyRange,
+    options: CallOptions & { readonly expiredOnly?: boolean },
+  ): AsyncGenerator<StoredRow[]> {
     const readFor = ({ routeKey }: Operation, route: Route): ReadInit => ({
       kind: ReadKind.READ_ROWS,
       rowKind,
+      expiredOnly: options.expiredOnly,
       key: fromLatin1(routeKey),
       endKey: fromLatin1(intersection(range, route).end),
     });

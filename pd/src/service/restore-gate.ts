@@ -46,8 +46,17 @@ export class RestoreGate {
     return this.#changes.run(async () => {
       const record = await this.#pd.records.readBootstrap();
       if (record === undefined) throw new RheaError("SERVER_BUSY", "the cluster has no store yet: retry");
+      const { end, generation } = request;
+      if (end && generation > 0 && generation < record.gateGeneration) {
+        const why = `the gate is at generation ${record.gateGeneration}, not ${generation}`;
+        throw new RheaError("OPERATION_REFUSED", `${why}: is another backup agent running?`);
+      }
       const state = nextState(record, request, this.#pd.featureLevel(), wallMs);
-      await this.#pd.records.saveBootstrap({ ...record, ...state });
+      await this.#pd.records.saveBootstrap({
+        ...record,
+        ...state,
+        ...(generation > record.gateGeneration && { gateGeneration: generation }),
+      });
       this.publish(state);
     });
   }

@@ -18,6 +18,7 @@ import type { LargeResults } from "../sessions/large-results.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
 import type { ExpiryHint } from "./expiry/expiry-hint.js";
+import type { ExpiryIndexes } from "./expiry/expiry-indexes.js";
 import type { RecentWrites } from "./snapshot-reads/recent-writes.js";
 import type { HotRanges } from "./hot-ranges.js";
 import type { RegionLoad } from "./load.js";
@@ -34,6 +35,7 @@ export interface StoreView {
   readonly storeId: number;
   readonly limits: StoreLimits;
   readonly overlay: Overlay;
+  readonly expiryIndexes: Pick<ExpiryIndexes, "isComplete" | "read">;
   readonly kv: Pick<KvEngine, "reclaimer">;
   readonly sample: Pick<KeySample, "bytesOf">;
   readonly ranges: { find(key: string): RegionView | undefined };

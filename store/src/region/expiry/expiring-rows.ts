@@ -4,7 +4,7 @@ import { SLICE_MS } from "../../base/time-slices.js";
 import { rowRanges } from "../../format/keys.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvView } from "../../kv/engine.js";
-import type { Region } from "../region.js";
+import type { RegionView } from "../view.js";
 
 const SLICE_ROWS = 512;
 const SLICE_BYTES = 256 << 10;
@@ -15,7 +15,7 @@ const MAX_POINT_READS = 16_384;
 export const isRowIn = (key: string, { start, end }: KeyRange): boolean => isInRange(key.slice(1), start, end);
 
 /** Gives every row of the region that has a TTL, and possibly others. */
-export async function* expiringRows(region: Region, state: KvView): AsyncGenerator<KvEntry[]> {
+export async function* expiringRows(region: RegionView, state: KvView): AsyncGenerator<KvEntry[]> {
   const { regionId, descriptor, context, expiries } = region;
   if (!context.expiryIndexes.isComplete(regionId)) return yield* scanRows(state, descriptor);
   const keys = new Set<string>();
@@ -38,7 +38,7 @@ export async function* scanRows(state: KvView, range: KeyRange): AsyncGenerator<
 }
 
 /** Gives the rows that exist under these engine keys. */
-export async function* readRows(region: Region, state: KvView, keys: readonly string[]): AsyncGenerator<KvEntry[]> {
+export async function* readRows(region: RegionView, state: KvView, keys: readonly string[]): AsyncGenerator<KvEntry[]> {
   const { clock } = region.context.env;
   const newSlice = () => ({ rows: [] as KvEntry[], bytes: 0, untilMs: clock.monotonicMs() + SLICE_MS });
   let slice = newSlice();

@@ -1,11 +1,12 @@
 /** The reads of a standby's agent. They pass the fence, and wait for no transaction. */
-import { RheaError, RowBlockWriter, fromLatin1, toLatin1 } from "@rhea/common";
+import { RheaError, RowBlockWriter, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { Fence, toBytes, type Read, type ReadResultInit } from "@rhea/proto";
 import { USER_NAMESPACES, namespaceRange } from "../../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
-import { inSlices } from "../../kv/engine.js";
+import { inSlices, type KvEntry, type KvRange } from "../../kv/engine.js";
 import { boundOutOfRange } from "../commands/command-range.js";
 import { keyError } from "../epoch-errors.js";
+import { readRows } from "../expiry/expiring-rows.js";
 import type { RegionView } from "../view.js";
 
 const PAGE = { bytes: 1_000_000, rows: 4_096 } as const;
@@ -13,6 +14,23 @@ const SLICE_ROWS = 512;
 
 export function readFence({ fence, revision }: RegionView): ReadResultInit {
   return { value: toBytes(Fence, { ...fence, revision }) };
+}
+
+function allRows({ context }: RegionView, range: KvRange): AsyncIterable<readonly KvEntry[]> {
+  return inSlices(context.overlay.iterate(range), SLICE_ROWS);
+}
+
+/** Gives the expired rows in key order, and possibly others. */
+async function* dueRows(region: RegionView, range: KvRange, nowMs: number): AsyncGenerator<readonly KvEntry[]> {
+  const { expiryIndexes, overlay } = region.context;
+  const { earliest = Infinity } = region.expiries;
+  if (earliest > nowMs) return;
+  if (!expiryIndexes.isComplete(region.regionId)) return yield* allRows(region, range);
+  const keys = new Set<string>();
+  for await (const entries of expiryIndexes.read(region.regionId, earliest, nowMs))
+    for (const { key, expiresAt } of entries)
+      if (expiresAt <= nowMs && isInRange(key, range.start, range.end)) keys.add(key);
+  yield* readRows(region, overlay, [...keys].sort());
 }
 
 /** A page of stored rows as a row block, in which expiries count from now. Expired rows are included. */
@@ -23,9 +41,11 @@ export async function readStoredRows(region: RegionView, read: Read): Promise<Re
     throw new RheaError("INVALID_ARGUMENT", `a read of rows needs one of the kinds ${USER_NAMESPACES.join(", ")}`);
   const range = namespaceRange(read.rowKind, toLatin1(read.key), toLatin1(read.endKey));
   const [block, nowMs] = [new RowBlockWriter(), region.time.now()];
-  for await (const slice of inSlices(region.context.overlay.iterate(range), SLICE_ROWS)) {
-    for (const { key, value } of slice) {
-      block.add({ kind: "put", key, value: decodeEnvelope(key, value), expiresAtMs: expiryOf(value) - nowMs });
+  for await (const slice of read.expiredOnly ? dueRows(region, range, nowMs) : allRows(region, range)) {
+    for (const { key, value: envelope } of slice) {
+      const [value, expiresAtMs] = [decodeEnvelope(key, envelope), expiryOf(envelope) - nowMs];
+      if (read.expiredOnly && expiresAtMs > 0) continue;
+      block.add({ kind: "put", key, value: read.expiredOnly ? value.subarray(0, 0) : value, expiresAtMs });
       if (block.byteLength >= PAGE.bytes || block.rowCount >= PAGE.rows)
         return { value: block.finish(), more: true, lastKey: fromLatin1(key.slice(1)) };
     }

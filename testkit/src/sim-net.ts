@@ -160,13 +160,15 @@ class Channel implements RpcChannel {
       const finish = (act: () => void): void =>
         arrive(act, () => {
           deadline.cancel();
+          signal?.removeEventListener("abort", onAbort);
           act();
         });
       const fail = (error: RheaError): void => finish(() => reject(error));
       const deadline = network.queue.plan(timeoutMs, () =>
         fail(new RheaError("DEADLINE_EXCEEDED", `${what}: no answer in ${timeoutMs} ms`)),
       );
-      signal?.addEventListener("abort", () => fail(new RheaError("CANCELLED", `${what}: cancelled`)));
+      const onAbort = (): void => fail(new RheaError("CANCELLED", `${what}: cancelled`));
+      signal?.addEventListener("abort", onAbort);
       if (this.#isBlocked()) {
         network.queue.plan(CONNECT_TIMEOUT_MS, () => fail(this.#unavailable("no route")));
         return;

@@ -3,15 +3,14 @@
  * repository, which outlives them, and several may run at once. An agent must survive every failure of the storage or
  * the cluster, so a rejection of its `run` is a violation.
  */
-import { setMaxListeners } from "node:events";
 import { BackupAgent, cutSource, memoryObjectStore, objectCodec } from "@rhea/backup";
 import type { CutSource, ObjectStore, Repository } from "@rhea/backup";
 import { createAdmin } from "@rhea/client";
-import { RheaError, sleep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import type { SmallCluster } from "../world/small-cluster.js";
 import type { CutFaults } from "./cut-faults.js";
+import { faultyStore } from "./faulty-store.js";
 
 const INTERVAL_MS = 200;
 
@@ -42,7 +41,6 @@ export class Agents {
     const env = processEnvironment(this.#cluster, `agent${++this.#started}`);
     const baseIntervalMs = random.pick([1_000, 60_000]);
     const { signal } = new AbortController();
-    setMaxListeners(0, signal); // the simulated network never removes its listeners
     const agent = new BackupAgent({
       env,
       repository: { ...this.repository, store: this.#faultyStore(env) },
@@ -93,29 +91,6 @@ export class Agents {
   }
 
   #faultyStore({ scheduler }: ProcessEnvironment): ObjectStore {
-    const { random, count } = this.#cluster;
-    const { store } = this.repository;
-    const networkHop = async (): Promise<void> => {
-      await sleep(scheduler, random.between(1, 10));
-      if (!random.chance(this.failureRatio / 2)) return;
-      count("storageFailure");
-      throw new RheaError("UNAVAILABLE", "the bucket is unreachable");
-    };
-    const call = async <T>(work: () => Promise<T>): Promise<T> => {
-      await networkHop();
-      const result = await work();
-      await networkHop();
-      return result;
-    };
-    return {
-      location: store.location,
-      put: (name, body) => call(() => store.put(name, body)),
-      get: (name) => call(() => store.get(name)),
-      delete: (name) => call(() => store.delete(name)),
-      async *list(prefix) {
-        await networkHop();
-        yield* store.list(prefix);
-      },
-    };
+    return faultyStore(this.#cluster, this.repository.store, { scheduler, failureRatio: () => this.failureRatio });
   }
 }

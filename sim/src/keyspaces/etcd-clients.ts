@@ -35,7 +35,7 @@ export function randomKeys(random: SimRandom): Keys {
 export class EtcdClients {
   operations = 0;
   completed = 0;
-  running = CALLERS;
+  running: number;
   readonly #cluster: KeyspaceCluster;
   readonly #history: KeyspaceHistory;
   /** Bytes of its large values. */
@@ -45,11 +45,16 @@ export class EtcdClients {
   readonly #leases: number[] = [];
   #lastNumber = 0;
 
-  constructor(cluster: KeyspaceCluster, history: KeyspaceHistory) {
+  constructor(
+    cluster: KeyspaceCluster,
+    history: KeyspaceHistory,
+    { callers = CALLERS, largeValueBytes = cluster.random.pick([0, 0, 0, 60_000]) } = {},
+  ) {
     this.#cluster = cluster;
     this.#history = history;
-    this.#largeValueBytes = cluster.random.pick([0, 0, 0, 60_000]);
-    for (let i = 0; i < CALLERS; i++) this.#work().then(() => this.running--, cluster.onViolation);
+    this.#largeValueBytes = largeValueBytes;
+    this.running = callers;
+    for (let i = 0; i < callers; i++) this.#work().then(() => this.running--, cluster.onViolation);
   }
 
   /** Lists all keys. Returns the unmet condition, or "" on success. */

@@ -31,6 +31,8 @@ export interface KeyspaceCluster extends SmallCluster {
   readonly histories: readonly KeyspaceHistory[];
   /** The clients' scheduler. */
   readonly scheduler: Scheduler;
+  /** Further errors with which a store may end a watch. */
+  readonly expectedWatchErrors?: RegExp;
   phase: Phase;
 }
 

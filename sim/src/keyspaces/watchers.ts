@@ -89,7 +89,10 @@ export class Watcher {
           progressTimer.cancel();
           const isGone = code === CODE.notFound && this.#history.absence.fromMs < Infinity;
           if (code !== CODE.unavailable && !isGone) this.#fail(`ends with ${code}: ${message}`);
-          const isExpected = EXPECTED_ERRORS.test(message) || (requiresLeader && message === "etcdserver: no leader");
+          const isExpected =
+            EXPECTED_ERRORS.test(message) ||
+            this.#cluster.expectedWatchErrors?.test(message) === true ||
+            (requiresLeader && message === "etcdserver: no leader");
           if (isCreated && port.isOpen && this.#history.absence.fromMs === Infinity && !isExpected)
             this.#fail(`ends though its connection is up: ${message}`);
           count("watchResumed");

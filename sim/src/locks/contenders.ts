@@ -40,10 +40,10 @@ export class Contenders {
   readonly #newest = new Map<string, Grant>();
   #isStopping = false;
 
-  constructor(sim: SimContext, pd: readonly string[]) {
+  constructor(sim: SimContext, pd: readonly string[], count = CONTENDERS) {
     const { queue, random, net } = sim;
     this.#sim = sim;
-    this.all = Array.from({ length: CONTENDERS }, (_, i) => {
+    this.all = Array.from({ length: count }, (_, i) => {
       const node = `c${i + 1}`;
       const time = createProcessTime(queue, random, { rate: random.pick([0.99, 1, 1.01]), wallOffsetMs: 0 });
       const options = { pd, timeoutMs: random.pick([300, 2_000]), attemptTimeoutMs: random.pick([70, 300]) };

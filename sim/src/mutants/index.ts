@@ -9,6 +9,7 @@ import { LOG_MUTANTS } from "./log-mutants.js";
 import { NODE_MUTANTS } from "./node-mutants.js";
 import type { Mutant, TestedMutant } from "./mutant.js";
 import { OPERATOR_MUTANTS } from "./operator-mutants.js";
+import { STANDBY_MUTANTS } from "./standby-mutants.js";
 import { STORE_MUTANTS } from "./store-mutants.js";
 import { TESTED_MUTANTS as RARE_MUTANTS } from "./tested-mutants.js";
 import { TIMESTAMP_MUTANTS } from "./timestamp-mutants.js";
@@ -37,4 +38,5 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   ...TIMESTAMP_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...STANDBY_MUTANTS,
 ];

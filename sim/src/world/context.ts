@@ -15,6 +15,8 @@ export interface SimContext {
   readonly random: SimRandom;
   readonly net: SimNet;
   readonly partitions: Partitions;
+  /** Added to the wall clocks of its processes; default 0. */
+  readonly wallOffsetMs?: number;
   /** Receives the logs of all processes. */
   readonly logger: Logger;
   /** Bugs and broken invariants, never planned faults. The first one ends the simulation. */

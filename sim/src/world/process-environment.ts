@@ -11,8 +11,9 @@ export interface ProcessEnvironment extends Omit<Environment, "disk"> {
  * The process of a client or backup agent. Its wall clock is exact, so that the times of backups and writes can be
  * compared. Creating one draws no random number and schedules no event.
  */
-export function processEnvironment({ queue, random, net, logger }: SimContext, node: string): ProcessEnvironment {
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+export function processEnvironment(sim: SimContext, node: string): ProcessEnvironment {
+  const { queue, random, net, logger, wallOffsetMs = 0 } = sim;
+  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs });
   const network = net.processNet(node, time);
   return {
     clock: time.clock,

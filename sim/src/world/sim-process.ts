@@ -61,10 +61,10 @@ export abstract class SimProcess<Running> {
   /** Does nothing if it is up or lost. Faults rely on that, because their scheduled restarts overlap with healing. */
   start(): void {
     if (this.isUp || this.isLost) return;
-    const { queue, random, net, logger } = this.#sim;
+    const { queue, random, net, logger, wallOffsetMs = 0 } = this.#sim;
     const time = createProcessTime(queue, random, {
       rate: 1 - this.#driftRatio + random.fraction() * 2 * this.#driftRatio,
-      wallOffsetMs: random.between(-5_000, 5_000),
+      wallOffsetMs: wallOffsetMs + random.between(-5_000, 5_000),
       load: pickLoad(random),
     });
     const network = net.processNet(this.node, time);

@@ -14,6 +14,8 @@ import { isConverged } from "./invariants.js";
 interface SmallClusterOptions {
   /** With a fourth store regions move, and are sent in snapshots. */
   readonly storeCount: number;
+  /** Default 1. */
+  readonly clusterId?: number;
   readonly raft: SimStoreOptions["raft"];
   readonly flags?: SimStoreOptions["flags"];
   readonly overrides?: SimStoreOptions["overrides"];
@@ -64,7 +66,10 @@ export async function startSmallCluster(sim: SimContext, options: SmallClusterOp
   });
   const { net, partitions } = sim;
   net.faults.unreliable = [RaftMethods.Messages.path];
-  const member = new SimPd({ ...sim, settings, clusterId: 1, awaitRestore: options.awaitRestore }, 1);
+  const member = new SimPd(
+    { ...sim, settings, clusterId: options.clusterId ?? 1, awaitRestore: options.awaitRestore },
+    1,
+  );
   const pd = [member.address];
   const safety = new ConsensusChecker();
   const setting = { ...sim, safety, pd, raft, flags, procedures, compareMs, onEntries, overrides };

@@ -1,0 +1,41 @@
+/** Mutants in the changes of a standby's role. */
+import type { TestedMutant } from "./mutant.js";
+
+const FILE = "sim/src/standby/standby-world.test.ts";
+const SWITCHOVERS = [FILE, "faults at the steps of a switchover"] as const;
+const FAILOVERS = [FILE, "faults at the steps of a failover"] as const;
+
+export const STANDBY_MUTANTS: readonly TestedMutant[] = [
+  {
+    name: "earlyPromotion",
+    file: "backup/src/standby/roles.ts",
+    find: "if (this.#isFailingOver) await beginFailover(",
+    replace: "if (this.#isFailingOver || this.isUrgent) await beginFailover(",
+    breaks: "a standby promotes itself once both sites ask for a switchover, before the primary has handed over",
+    test: SWITCHOVERS,
+  },
+  {
+    name: "finalPointBeforeFence",
+    file: "backup/src/standby/handover.ts",
+    find: "await site.setMode(FenceMode.FENCE_CLOSED);",
+    replace: "",
+    breaks: "a primary takes writes after its final point",
+    test: SWITCHOVERS,
+  },
+  {
+    name: "takeoverDropsLocks",
+    file: "backup/src/standby/promotion.ts",
+    find: "[ROW_KINDS.values, ROW_KINDS.locks]",
+    replace: "[ROW_KINDS.values]",
+    breaks: "a successor grants a lock that a client of the former primary still holds",
+    test: SWITCHOVERS,
+  },
+  {
+    name: "failbackKeepsDivergedRows",
+    file: "backup/src/standby/delta.ts",
+    find: "if (isFullCopy) copied.push({ start, end });",
+    replace: "if (isFullCopy && after !== undefined) copied.push({ start, end });",
+    breaks: "a former primary keeps rows that the new one lacks",
+    test: FAILOVERS,
+  },
+];

@@ -1,0 +1,246 @@
+/** Single cases on two simulated clusters, without random faults. */
+import assert from "node:assert/strict";
+import { decideBootstrap, type ObjectStore } from "@rhea/backup";
+import { createClient } from "@rhea/client";
+import { standbyCallsOf } from "@rhea/client/internal/standby";
+import { RheaError, sleep } from "@rhea/common";
+import { FEATURE_LEVEL } from "@rhea/proto";
+import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
+import { waitFor } from "../merges/merge-context.js";
+import { createSimContext } from "../world/context.js";
+import { processEnvironment } from "../world/process-environment.js";
+import { readPoint } from "./contents.js";
+import { Fences } from "./fences.js";
+import { startSites, type Site } from "./sites.js";
+
+const LIMIT_MS = 45_000;
+const FAILOVER = { isStandby: false, failoverFromEpoch: 1 };
+const FIRST_REGION = { start: "", end: "\0" };
+
+async function wait(site: Site, condition: () => boolean): Promise<void> {
+  assert.ok(await waitFor(site, LIMIT_MS, condition), site.violations[0] ?? JSON.stringify(site.agents.status));
+}
+
+/** Advances virtual time until the call has ended. */
+async function run<T>(site: Site, call: Promise<T>): Promise<T> {
+  let isOver = false;
+  void Promise.allSettled([call]).then(() => (isOver = true));
+  await wait(site, () => isOver);
+  return call;
+}
+
+const pass = ({ queue }: Site, ms: number) => queue.runUntil(queue.nowMs + ms);
+const reports = (site: Site, reason: string) => wait(site, () => site.agents.status?.reason === reason);
+const says = (site: Site, message: RegExp) => wait(site, () => message.test(site.agents.status?.message ?? ""));
+const get = async (site: Site, key: string) => (await run(site, site.client.get(key)))?.toString();
+const agentClient = (site: Site) => createClient({ pd: site.pd, forRestore: true }, processEnvironment(site, "test"));
+
+async function namesIn(store: ObjectStore, prefix: string): Promise<string[]> {
+  const names: string[] = [];
+  for await (const { name } of store.list(prefix)) names.push(name);
+  return names;
+}
+
+/** Changes the bucket as this site's next agent sees it. */
+function interceptBucket({ agents, repository }: Site, methods: Partial<ObjectStore>): void {
+  agents.overrides = { ...agents.overrides, repository: { ...repository, store: { ...repository.store, ...methods } } };
+}
+
+/** `a` has the key `k01`. No agent runs yet. */
+async function start(skewMs = 0) {
+  const [a, b] = await startSites(createSimContext(1), skewMs);
+  const { store } = a.repository;
+  let isBaseDue = false;
+  a.agents.overrides = { clusterName: "a", hasFullBases: true, schedule: () => (isBaseDue ? 0 : Infinity) };
+  b.agents.overrides = { clusterName: "b", schedule: () => Infinity };
+  await run(a, a.client.put("k01", "first"));
+  const follow = async () => {
+    a.agents.restart();
+    b.agents.restart({ isStandby: true });
+    await reports(b, "Following");
+    // A new agent notices the standby at once.
+    a.agents.restart();
+    await pass(a, 1_000);
+  };
+  const newBase = async () => {
+    const before = await namesIn(store, "heads/");
+    isBaseDue = true;
+    while ((await namesIn(store, "heads/")).length === before.length) await pass(a, 100);
+    isBaseDue = false;
+    await pass(a, 1_500);
+  };
+  return { a, b, store, follow, newBase };
+}
+
+async function switchOver(from: Site, to: Site): Promise<void> {
+  from.agents.restart({ isStandby: true });
+  to.agents.restart({ isStandby: false });
+  await reports(to, "Serving");
+}
+
+describe("a simulated standby", function () {
+  this.timeout(CAMPAIGN_TIMEOUT_MS);
+
+  it("skips a scheduled base", async () => {
+    const { a, b, store, follow, newBase } = await start();
+    const read: string[] = [];
+    interceptBucket(b, { get: (name) => store.get(name).finally(() => read.push(name)) });
+    await follow();
+    const before = await namesIn(store, "data/");
+    await newBase();
+    await run(a, a.client.put("k01", "second"));
+    await switchOver(a, b);
+    const ofBase = (await namesIn(store, "data/1-")).filter((name) => !before.includes(name));
+    assert.ok(ofBase.length > 0 && before.some((name) => read.includes(name)));
+    assert.deepEqual(
+      ofBase.filter((name) => read.includes(name)),
+      [],
+    );
+    assert.equal(await get(b, "k01"), "second");
+  });
+
+  it("compares all rows again after a forced recovery", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    b.agents.stop();
+    const client = agentClient(b);
+    const calls = standbyCallsOf(client);
+    const [fence] = await run(b, calls.fences(FIRST_REGION, {}));
+    // A recovery may lose rows, and ends with a raise.
+    await run(b, calls.mirror([{ kind: "delete", key: "dk01" }], { generation: fence!.generation, revision: 0 }, {}));
+    await run(b, client.raiseCounters({ revision: 1e9, sequenceMargin: 5, keyspaceMargin: 5 }));
+    await switchOver(a, b);
+    assert.equal(await get(b, "k01"), "first");
+  });
+
+  it("fails over without the bucket", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    a.agents.stop();
+    for (const each of [...a.stores(), ...a.members]) each.kill();
+    await pass(b, 500);
+    const applied = b.agents.status?.appliedPoint;
+    b.agents.failureRatio = 2;
+    b.agents.restart(FAILOVER);
+    await wait(b, () => b.agents.status?.role === "Primary");
+    assert.equal(b.agents.status?.promotedFromPoint, applied);
+    assert.equal(await get(b, "k01"), "first");
+  });
+
+  it("is not promoted during its first copy", async () => {
+    const { a, b } = await start();
+    a.agents.restart();
+    b.agents.restart({ isStandby: true });
+    while (b.counts["step Standby CMD_MIRROR"] === undefined) await pass(b, 1);
+    a.agents.stop();
+    for (const each of [...a.stores(), ...a.members]) each.kill();
+    b.agents.failureRatio = 2;
+    b.agents.restart(FAILOVER);
+    await says(b, /first copy is unfinished/);
+    assert.equal(new Fences(b).findOpenKey(), undefined);
+    b.agents.failureRatio = 0;
+    await reports(b, "Serving");
+    assert.equal(await get(b, "k01"), "first");
+  });
+
+  it("refuses a primary of a higher feature level, and changes nothing", async () => {
+    const { a, b, store } = await start();
+    a.agents.overrides = {
+      readMetadata: async () => ({ timeMs: 1, featureLevel: FEATURE_LEVEL + 1, config: {}, timestamp: "1" }),
+    };
+    a.agents.restart();
+    b.agents.restart({ isStandby: true });
+    await says(b, /upgrade the standby/);
+    assert.equal(b.agents.status?.role, undefined);
+    assert.deepEqual(await namesIn(store, "sites/"), []);
+    assert.equal(await get(b, "k01"), undefined);
+  });
+
+  it("stalls at a damaged object with the cause, until the next base", async () => {
+    const { a, b, store, follow, newBase } = await start();
+    await follow();
+    b.agents.stop();
+    await run(a, a.client.put("k01", "second"));
+    await pass(a, 1_000);
+    await store.put((await namesIn(store, "manifests/")).at(-1)!, Buffer.from("damaged"));
+    b.agents.restart();
+    await says(b, /damaged/);
+    assert.equal(b.agents.status?.reason, "Failed");
+    await newBase();
+    await reports(b, "Following");
+    await switchOver(a, b);
+    assert.equal(await get(b, "k01"), "second");
+  });
+
+  it("switches there and back on a write-once bucket", async () => {
+    const { a, b, store, follow } = await start();
+    const refuse = () => Promise.reject(new RheaError("PERMISSION_DENIED", "the object is locked"));
+    const put: ObjectStore["put"] = async (name, body) => ((await store.get(name)) ? refuse() : store.put(name, body));
+    for (const site of [a, b]) interceptBucket(site, { put, delete: refuse });
+    await follow();
+    await switchOver(a, b);
+    await run(b, b.client.put("k01", "second"));
+    await switchOver(b, a);
+    assert.equal(await get(a, "k01"), "second");
+  });
+
+  it("does not bring back a key that expired just before the switchover", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    b.agents.stop();
+    const keys = Array.from({ length: 40 }, (_, i) => `k02/${i}`);
+    await run(a, Promise.all(keys.map((key, i) => a.client.put(key, "v", { ttlMs: 4_000 + 50 * i }))));
+    await pass(a, 700);
+    a.agents.stop();
+    await pass(a, 3_000);
+    // The newest point is three seconds old, so the copies last that much longer.
+    b.agents.restart({ isStandby: false });
+    await pass(a, 800);
+    a.agents.restart({ isStandby: true });
+    let expired: string[] = [];
+    const note = (values: readonly unknown[]) => (expired = keys.filter((_, i) => values[i] === undefined));
+    await wait(b, () => {
+      void Promise.allSettled([a.client.multiGet(keys).then(note)]);
+      return b.agents.status?.reason === "Serving";
+    });
+    assert.ok(expired.length > 0);
+    assert.deepEqual((await run(b, b.client.multiGet(expired))).filter(Boolean), []);
+  });
+
+  it("keeps a late agent from opening the former primary's gate", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    const calls = standbyCallsOf(agentClient(a));
+    const [fence] = await run(a, calls.fences(FIRST_REGION, {}));
+    await switchOver(a, b);
+    await assert.rejects(run(a, calls.openGate(fence!.generation, {})), { code: "OPERATION_REFUSED" });
+    await assert.rejects(run(a, a.client.getTimestamp({ timeoutMs: 300 })), /is a standby/);
+  });
+
+  it("is restored by default once promoted, even if its clock is behind", async () => {
+    const { a, b, follow } = await start(-300_000);
+    await follow();
+    await switchOver(a, b);
+    await reports(a, "Following");
+    assert.equal((await readPoint(a.repository, {})).clusterId, b.clusterId);
+  });
+
+  it("is restored only for times at which it was the primary, and blocks a bootstrap under the old name", async () => {
+    const { a, b, follow } = await start();
+    const { repository } = a;
+    const { clock, scheduler } = processEnvironment(a, "restore");
+    await follow();
+    const beforeMs = clock.wallMs();
+    await switchOver(a, b);
+    a.agents.stop();
+    for (const each of [...a.stores(), ...a.members]) each.kill();
+    await run(b, b.client.put("k01", "second"));
+    await pass(b, 1_500);
+    const afterMs = clock.wallMs();
+    const dependencies = { repository, nowMs: () => clock.wallMs(), sleep: () => sleep(scheduler, 1_000), notify() {} };
+    const bootstrap = decideBootstrap(dependencies, { mode: "if-exists", selector: { clusterName: "a" } });
+    await assert.rejects(run(b, bootstrap), /cluster 2 still archives/);
+    const valueAt = async (atMs: number) => (await readPoint(repository, { atMs })).contents.get("k01");
+    assert.deepEqual([await valueAt(beforeMs), await valueAt(afterMs)], ["first", "second"]);
+  });
+});

@@ -76,8 +76,9 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   } finally {
     await file.close();
   }
-  // A keyspace has yet to load its index, and clears the flag itself.
-  if (keyspaceAt(manifest.descriptor.start, manifest.descriptor.end) === undefined) region.node?.setLoading(false);
+  // An unfenced keyspace has yet to load its index, and clears the flag itself.
+  if (region.isFenced || keyspaceAt(manifest.descriptor.start, manifest.descriptor.end) === undefined)
+    region.node?.setLoading(false);
   context.onSnapshotApplied();
   context.onChanged(region);
 }

@@ -137,7 +137,11 @@ async function primariesAt(
     );
   return (clusterId = 0) => {
     const site = siteOf(sites, clusterId);
-    const epoch = site && bestInformed(site, sites).epochs.findLast((each) => each.sinceMs < atMs && (hasHead(sites, each) || hasArchived(each)));
+    const epoch =
+      site &&
+      bestInformed(site, sites).epochs.findLast(
+        (each) => each.sinceMs < atMs && (hasHead(sites, each) || hasArchived(each)),
+      );
     return epoch?.clusterId ?? clusterId;
   };
 }

@@ -1,17 +1,18 @@
 /** Single cases on two simulated clusters, without random faults. */
 import assert from "node:assert/strict";
-import { decideBootstrap, type ObjectStore } from "@rhea/backup";
+import { backupOnce, cutSource, decideBootstrap, memoryObjectStore, type ObjectStore } from "@rhea/backup";
 import { createClient } from "@rhea/client";
 import { standbyCallsOf } from "@rhea/client/internal/standby";
 import { RheaError, sleep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
+import { regionOf } from "../keyspaces/keyspace-cluster.js";
 import { waitFor } from "../merges/merge-context.js";
 import { createSimContext } from "../world/context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { readPoint } from "./contents.js";
 import { Fences } from "./fences.js";
-import { startSites, type Site } from "./sites.js";
+import { KEYSPACE, startSites, type Site } from "./sites.js";
 
 const LIMIT_MS = 45_000;
 const FAILOVER = { isStandby: false, failoverFromEpoch: 1 };
@@ -78,6 +79,11 @@ async function switchOver(from: Site, to: Site): Promise<void> {
   await reports(to, "Serving");
 }
 
+function destroy({ agents, stores, members }: Site): void {
+  agents.stop();
+  for (const each of [...stores(), ...members]) each.kill();
+}
+
 describe("a simulated standby", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
 
@@ -113,11 +119,24 @@ describe("a simulated standby", function () {
     assert.equal(await get(b, "k01"), "first");
   });
 
+  it("moves a replica of a fenced keyspace", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    const site = b.stores().length > 3 ? b : a;
+    if (site === a) await switchOver(a, b);
+    await run(site, site.admin.setClusterConfig({ schedulingPaused: true }));
+    await pass(site, 500);
+    const { regionId } = regionOf(site, KEYSPACE)!;
+    const peers = () => regionOf(site, KEYSPACE)?.descriptor.peers.map(({ storeId }) => storeId) ?? [];
+    const { storeId } = site.stores().find((store) => !peers().includes(store.storeId))!;
+    await run(site, site.admin.addOperation({ kind: "replace-peer", regionId, fromStoreId: peers()[0]!, storeId }));
+    await wait(site, () => peers().length === 3 && peers().includes(storeId));
+  });
+
   it("fails over without the bucket", async () => {
     const { a, b, follow } = await start();
     await follow();
-    a.agents.stop();
-    for (const each of [...a.stores(), ...a.members]) each.kill();
+    destroy(a);
     await pass(b, 500);
     const applied = b.agents.status?.appliedPoint;
     b.agents.failureRatio = 2;
@@ -127,13 +146,51 @@ describe("a simulated standby", function () {
     assert.equal(await get(b, "k01"), "first");
   });
 
+  it("refuses to fail over with another location, and gives up no point for a failed request", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    b.agents.stop();
+    await run(a, a.client.put("k01", "second"));
+    await pass(a, 1_000);
+    destroy(a);
+    interceptBucket(b, { ...memoryObjectStore(), location: "elsewhere" });
+    b.agents.restart(FAILOVER);
+    await says(b, /not the location that the standby has followed/);
+    // For longer than a failover waits for an unreachable bucket.
+    const endMs = b.queue.nowMs + 32_000;
+    const fails = (name: string) => name.startsWith("manifests/") && b.queue.nowMs < endMs;
+    interceptBucket(b, {
+      get: (name) => (fails(name) ? Promise.reject(new RheaError("UNAVAILABLE", "slow down")) : store.get(name)),
+    });
+    b.agents.restart(FAILOVER);
+    await reports(b, "Serving");
+    assert.equal(await get(b, "k01"), "second");
+  });
+
+  it("refuses to fail over once a cluster that was restored from the primary archives there", async () => {
+    const { a, b, follow } = await start();
+    const { repository } = a;
+    await follow();
+    a.agents.stop();
+    await pass(a, 10_000);
+    const { id } = await readPoint(repository, {});
+    const env = processEnvironment(a, "restored");
+    const source = cutSource({ admin: a.admin, env });
+    // The same data under a new ID is what a restore leaves.
+    const take = async () => ({ ...(await source.take()), clusterId: 3, restoredFrom: id });
+    const readMetadata = async () => ({ timeMs: 1, featureLevel: FEATURE_LEVEL, config: {}, timestamp: "1" });
+    await run(a, backupOnce({ repository, env, cuts: { take }, readMetadata }));
+    b.agents.restart(FAILOVER);
+    await says(b, /cluster 3 was restored from the primary/);
+    assert.equal(new Fences(b).findOpenKey(), undefined);
+  });
+
   it("is not promoted during its first copy", async () => {
     const { a, b } = await start();
     a.agents.restart();
     b.agents.restart({ isStandby: true });
     while (b.counts["step Standby CMD_MIRROR"] === undefined) await pass(b, 1);
-    a.agents.stop();
-    for (const each of [...a.stores(), ...a.members]) each.kill();
+    destroy(a);
     b.agents.failureRatio = 2;
     b.agents.restart(FAILOVER);
     await says(b, /first copy is unfinished/);
@@ -232,14 +289,15 @@ describe("a simulated standby", function () {
     await follow();
     const beforeMs = clock.wallMs();
     await switchOver(a, b);
-    a.agents.stop();
-    for (const each of [...a.stores(), ...a.members]) each.kill();
+    destroy(a);
     await run(b, b.client.put("k01", "second"));
     await pass(b, 1_500);
     const afterMs = clock.wallMs();
     const dependencies = { repository, nowMs: () => clock.wallMs(), sleep: () => sleep(scheduler, 1_000), notify() {} };
     const bootstrap = decideBootstrap(dependencies, { mode: "if-exists", selector: { clusterName: "a" } });
-    await assert.rejects(run(b, bootstrap), /cluster 2 still archives/);
+    await assert.rejects(run(b, bootstrap), /a primary and its standby/);
+    const pinned = decideBootstrap(dependencies, { mode: "if-exists", selector: { clusterName: "a", clusterId: 1 } });
+    await assert.rejects(run(b, pinned), /cluster 2 still archives/);
     const valueAt = async (atMs: number) => (await readPoint(repository, { atMs })).contents.get("k01");
     assert.deepEqual([await valueAt(beforeMs), await valueAt(afterMs)], ["first", "second"]);
   });

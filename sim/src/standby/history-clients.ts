@@ -26,8 +26,8 @@ export function startHistoryClients(sites: Sites): () => Promise<void> {
       return this.phase === "healed" ? primary.ports : sites.flatMap(({ ports }) => ports);
     },
     scheduler: processEnvironment(primary, "etcd").scheduler,
-    // PD's gate closes, or the fence unloads the keyspace.
-    expectedWatchErrors: new RegExp(`${NOT_PRIMARY}|the replica that served this call has gone`),
+    // The fence unloads the keyspace, or PD's gate closes. Until it has a fence, a store takes that for a restore.
+    expectedWatchErrors: new RegExp(`${NOT_PRIMARY}|is being restored|the replica that served this call has gone`),
     phase: "chaos",
   };
   const etcd = new EtcdClients(both, history, { callers: 1, largeValueBytes: 0 });

@@ -85,7 +85,7 @@ export class SiteClients {
       [600, (site, client) => this.#transact(site, name, client)],
       [300, (site, client) => this.#writeKey(site, client)],
       [600, (site, client) => this.#useTtl(site, client)],
-      [8_000, (site, client) => this.#changeKeyspaces(site, client)],
+      [4_000, (site, client) => this.#changeKeyspaces(site, client)],
     ]);
     this.#writers.set(at, env);
   }
@@ -168,6 +168,8 @@ export class SiteClients {
   }
 
   async #changeKeyspaces(site: Site, { admin }: RheaClient): Promise<void> {
+    // Each adds two regions to both sites, which slows the simulation down.
+    if (site.seed % 5 < 3) return;
     const { keyspaces } = this.timelineOf(site);
     const [existing] = keyspaces.present;
     if (existing === undefined) {

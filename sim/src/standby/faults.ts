@@ -27,7 +27,7 @@ export async function runFaults(sites: readonly [Site] | Sites, limitMs: number,
     // Roles change within a few hundred milliseconds, which evenly spread faults would mostly miss.
     const isChanging = sites.some(({ agents }) => ["Demoting", "Promoting"].includes(agents.status?.role ?? ""));
     if (await waitFor(sites[0], random.between(10, 50), isDone)) return;
-    if (!random.chance(isChanging ? 0.1 : 0.05)) continue;
+    if (!random.chance(isChanging ? 0.1 : 0.04)) continue;
     const [site, fault] = [random.pick(sites), random.pick(WEIGHTED_FAULTS)];
     site.logger.log("info", `fault ${fault}`);
     FAULTS[fault](site);

@@ -35,7 +35,7 @@ export function startHistoryClients(sites: Sites): () => Promise<void> {
   const registers = new Clients({
     ...acrossSites(sites, "register"),
     clientCount: 2,
-    pauseMs: 150,
+    pauseMs: 200,
     timeoutMs: 1_000,
     wanted: 300,
   });

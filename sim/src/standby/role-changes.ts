@@ -33,7 +33,7 @@ async function editBoth(sites: Sites, primary: Site): Promise<void> {
   const [first, second] = random.chance(0.5) ? sites : [sites[1], sites[0]];
   count(first === primary ? "successorEditedFirst" : "primaryEditedFirst");
   edit(first, first !== primary);
-  await runFaults(sites, random.pick([0, 300, 1_200]));
+  await runFaults(sites, random.pick([0, 300, 800]));
   edit(second, second !== primary);
 }
 

@@ -7,7 +7,7 @@ import { RheaError, sleep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { regionOf } from "../keyspaces/keyspace-cluster.js";
-import { waitFor } from "../merges/merge-context.js";
+import { finishCall, waitFor } from "../merges/merge-context.js";
 import { createSimContext } from "../world/context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { readPoint } from "./contents.js";
@@ -22,14 +22,7 @@ async function wait(site: Site, condition: () => boolean): Promise<void> {
   assert.ok(await waitFor(site, LIMIT_MS, condition), site.violations[0] ?? JSON.stringify(site.agents.status));
 }
 
-/** Advances virtual time until the call has ended. */
-async function run<T>(site: Site, call: Promise<T>): Promise<T> {
-  let isOver = false;
-  void Promise.allSettled([call]).then(() => (isOver = true));
-  await wait(site, () => isOver);
-  return call;
-}
-
+const run = <T>(site: Site, call: Promise<T>) => finishCall(site, LIMIT_MS, call);
 const pass = ({ queue }: Site, ms: number) => queue.runUntil(queue.nowMs + ms);
 const reports = (site: Site, reason: string) => wait(site, () => site.agents.status?.reason === reason);
 const says = (site: Site, message: RegExp) => wait(site, () => message.test(site.agents.status?.message ?? ""));
@@ -133,7 +126,7 @@ describe("a simulated standby", function () {
     await wait(site, () => peers().length === 3 && peers().includes(storeId));
   });
 
-  it("fails over without the bucket", async () => {
+  it("fails over without the bucket @long", async () => {
     const { a, b, follow } = await start();
     await follow();
     destroy(a);
@@ -146,7 +139,7 @@ describe("a simulated standby", function () {
     assert.equal(await get(b, "k01"), "first");
   });
 
-  it("refuses to fail over with another location, and gives up no point for a failed request", async () => {
+  it("refuses to fail over with another location, and gives up no point for a failed request @long", async () => {
     const { a, b, store, follow } = await start();
     await follow();
     b.agents.stop();
@@ -185,7 +178,7 @@ describe("a simulated standby", function () {
     assert.equal(new Fences(b).findOpenKey(), undefined);
   });
 
-  it("is not promoted during its first copy", async () => {
+  it("is not promoted during its first copy @long", async () => {
     const { a, b } = await start();
     a.agents.restart();
     b.agents.restart({ isStandby: true });

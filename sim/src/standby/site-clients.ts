@@ -34,17 +34,17 @@ export class SiteClients {
   readonly #timelines: Map<Site, Timeline>;
   readonly #writers = new Map<Site, ProcessEnvironment>();
   readonly #processes: ProcessEnvironment[] = [];
-  readonly #usesEtcd: boolean;
+  readonly #isAlone: boolean;
   /** By counter: the highest number that a client has received, and from where. */
   readonly #highest = new Map<string, { readonly value: bigint; readonly site: Site }>();
   #names = 0;
 
-  /** `usesEtcd`: false if others check the keyspace's history, which must then have no further writer. */
-  constructor(sites: Sites, usesEtcd: boolean) {
+  /** `isAlone`: false if `history-clients.ts` checks the keyspace, the sequences and the locks instead. */
+  constructor(sites: Sites, isAlone: boolean) {
     const [first] = sites;
     const timeline = new Timeline();
     this.#timelines = new Map(sites.map((site) => [site, timeline]));
-    this.#usesEtcd = usesEtcd;
+    this.#isAlone = isAlone;
     const { clock } = processEnvironment(first, "bank");
     this.bank = new TransactionWorkload({ prefixes: ACCOUNTS, clock, choose: first.random.int });
   }
@@ -64,8 +64,9 @@ export class SiteClients {
 
   /** These change no key. */
   startCounters(at: Site): void {
+    this.#start(at, [[400, (site, client) => this.#take(site, "timestamp", client.getTimestamp())]]);
+    if (!this.#isAlone) return;
     this.#start(at, [
-      [200, (site, client) => this.#take(site, "timestamp", client.getTimestamp())],
       [
         600,
         (site, client) =>
@@ -82,9 +83,9 @@ export class SiteClients {
   startWriters(at: Site): void {
     const name = `bank${this.#names++}`;
     const env = this.#start(at, [
-      [600, (site, client) => this.#transact(site, name, client)],
+      [900, (site, client) => this.#transact(site, name, client)],
       [300, (site, client) => this.#writeKey(site, client)],
-      [600, (site, client) => this.#useTtl(site, client)],
+      [900, (site, client) => this.#useTtl(site, client)],
       [4_000, (site, client) => this.#changeKeyspaces(site, client)],
     ]);
     this.#writers.set(at, env);
@@ -139,7 +140,7 @@ export class SiteClients {
     const key = prefix + number;
     const written = keys.present.filter((each) => each.startsWith(prefix));
     const [start, , end] = written.slice(random.int(written.length + 1));
-    if (this.#usesEtcd && random.chance(0.3)) {
+    if (this.#isAlone && random.chance(0.3)) {
       const put = callEtcd(site, { kind: "put", key, value: number, lease: 0 }).then(({ revision }) => revision);
       await keys.write(ETCD + key, this.#take(site, "etcd revision", put));
     } else if (start !== undefined && end !== undefined && random.chance(0.3)) {

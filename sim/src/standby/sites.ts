@@ -2,7 +2,6 @@
 import { memoryObjectStore, objectCodec, type Repository } from "@rhea/backup";
 import { createClient, type RheaClient } from "@rhea/client";
 import { createPartitions, createSimNet } from "@rhea/testkit";
-import { withEtcdPorts, type SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { splitAt } from "../merges/merge-context.js";
 import { randomKey } from "../world/clients.js";
 import type { SimContext } from "../world/context.js";
@@ -13,7 +12,7 @@ import { SiteAgents } from "./site-agents.js";
 export const KEYSPACE = "app";
 /** The log is short, so that fences and mirrored rows are also sent in snapshots. */
 const RAFT = { tickMs: 150, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 32 };
-const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 120_000 };
+const FLAGS = { "kept.ms": 1_000, "sessions.idle-ms": 120_000 };
 /** Covers a switchover that is given up and tried again a minute later. */
 const LIMIT_MS = 120_000;
 const SKEWS_MS = [0, 3_000, -3_000, 300_000, -300_000];
@@ -23,7 +22,6 @@ export interface Site extends SmallCluster {
   /** Direct access for the checks. Only the agents' calls are delayed or fail. */
   readonly repository: Repository;
   readonly agents: SiteAgents;
-  readonly ports: readonly SimEtcdPort[];
   /** For the checks. */
   readonly client: RheaClient;
 }
@@ -53,13 +51,12 @@ async function startSite(
   clusterId: number,
   storeCount: number,
 ): Promise<Site> {
-  const ports: SimEtcdPort[] = [];
   const cluster = await startSmallCluster(
     { ...sim, logger: sim.logger.child({ clusterId }) },
-    { clusterId, storeCount, raft: RAFT, flags: FLAGS, limitMs: LIMIT_MS, overrides: withEtcdPorts(ports, [KEYSPACE]) },
+    { clusterId, storeCount, raft: RAFT, flags: FLAGS, limitMs: LIMIT_MS, keyspaces: [KEYSPACE] },
   );
   const client = createClient({ pd: cluster.pd, timeoutMs: 2_000 }, processEnvironment(cluster, "checker"));
-  return { ...cluster, clusterId, repository, ports, client, agents: new SiteAgents(cluster, repository) };
+  return { ...cluster, clusterId, repository, client, agents: new SiteAgents(cluster, repository) };
 }
 
 /** A context for another simulation's clients, which places their processes at the two sites in turn. */

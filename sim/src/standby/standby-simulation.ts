@@ -130,9 +130,6 @@ async function checkData(sites: Sites, clients: SiteClients): Promise<void> {
   for (const { agents } of sites) agents.stop();
   for (const { stores } of sites) {
     checkRegionInvariants(stores());
-    await until(
-      "the replicas did not converge",
-      async () => isConverged(stores()) || compareReplicas(stores()).then(() => ""),
-    );
+    await until("the replicas did not converge", async () => isConverged(stores()) || compareReplicas(stores()));
   }
 }

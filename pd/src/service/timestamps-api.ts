@@ -40,7 +40,7 @@ export async function raiseTimestamps(
   const maxMs = Math.floor(TIMESTAMP_LIMITS.physicalMs / 2);
   if (physicalMs > maxMs)
     throw new RheaError("INVALID_ARGUMENT", `raiseTimestamps: ${physicalMs} given, expected Unix ms up to ${maxMs}`);
-  await pd.timestamps.raiseTo(physicalMs);
+  await pd.timestamps.skipTo(physicalMs);
   pd.sessions.broadcastTimestampsEnd(physicalMs);
   return {};
 }

@@ -51,6 +51,15 @@ function makeGroup() {
 }
 
 describe("the oracle of timestamps", () => {
+  it("skips to a time within its current window", async () => {
+    const { time, member } = makeGroup();
+    const a = member();
+    await a.take();
+    const floorMs = a.windows[0]! - 1;
+    await time.finish(a.oracle.skipTo(floorMs));
+    assert((await a.take()).physicalMs >= floorMs);
+  });
+
   it("follows the wall clock, and writes once per window and never while nobody asks", async () => {
     const { time, shared, member } = makeGroup();
     const a = member();

@@ -66,13 +66,20 @@ export class TimestampOracle {
   }
 
   /**
-   * Makes sure, durably, that no timestamp below `endMs` is allocated from now on. This restores a bound that PD's
-   * metadata may have lost.
+   * Raises the persisted bound to `endMs`, which restores one that PD's metadata may have lost. The current window
+   * stays in use if it reaches that far.
    */
   async raiseTo(endMs: number): Promise<void> {
     if (endMs > TIMESTAMP_LIMITS.physicalMs) return; // PD cannot have issued such a bound
     for (let recorded = await this.#read(); recorded < endMs; recorded = await this.#read())
       if (await this.#replace(recorded, endMs)) return;
+  }
+
+  /** Makes sure, durably, that no timestamp below `physicalMs` is allocated from now on. */
+  async skipTo(physicalMs: number): Promise<void> {
+    await this.raiseTo(physicalMs);
+    this.#advance();
+    this.#hybridClock.skipTo(physicalMs);
   }
 
   /** Writes nothing and allocates nothing any more. */

@@ -66,6 +66,10 @@ export async function handOver(dependencies: Dependencies, successorId: number):
     Promise.all([archiver.archiveNow(), archiveLocks(dependencies)]),
     "the final point was not archived",
   );
+  // A new base or a restart of the stores may have begun a segment that the standby does not know.
+  const { head } = archiver;
+  if (head !== undefined && entryNamed(head.manifest).segment === final.entry.segment && (await site.recordHead(head)))
+    await inTime(site.publish(dependencies.repository), "the final point was not announced");
   for (;;) {
     const unconfirmed = `standby ${successorId} did not confirm the final point`;
     const sites = await inTime(reader.read(), unconfirmed);

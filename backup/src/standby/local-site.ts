@@ -8,8 +8,9 @@ import type { CallOptions, RheaClient } from "@rhea/client";
 import { standbyCallsOf, type StandbyCalls } from "@rhea/client/internal/standby";
 import { RheaError, type Clock, type ErrorCode } from "@rhea/common";
 import { FenceMode, STANDBY_GATE } from "@rhea/proto";
+import { entryNamed } from "../repository/names.js";
 import type { Repository } from "../repository/restore-point.js";
-import { decodeSite, encodeSite, putSiteObject, type SiteRecord } from "../repository/sites.js";
+import { decodeSite, encodeSite, putSiteObject, type ArchiveHead, type SiteRecord } from "../repository/sites.js";
 import { ALL_KEYS } from "../restore/materialize.js";
 
 const FIRST_REGION = { start: "", end: "\0" };
@@ -68,6 +69,17 @@ export class LocalSite {
 
   update(change: Partial<SiteRecord>): Promise<void> {
     return this.replace({ ...this.record, ...change });
+  }
+
+  /** Records where a primary archives, if that is another segment than before. Returns whether it is. */
+  async recordHead(head: ArchiveHead | undefined): Promise<boolean> {
+    const before = this.record.head;
+    const [now, then] = [head, before].map((each) => each && entryNamed(each.manifest));
+    if (head === undefined || now?.segment === then?.segment) return false;
+    await this.update({
+      head: { ...head, link: head.link ?? (now?.chain === then?.chain ? before?.link : undefined) },
+    });
+    return true;
   }
 
   async publish(repository: Repository): Promise<void> {

@@ -5,7 +5,7 @@ import type { AgentOptions } from "../agent/agent.js";
 import { within } from "../agent/cancellation.js";
 import { publicSummary } from "../agent/task-failures.js";
 import { listHeads } from "../repository/chain.js";
-import { entryNamed, pointId } from "../repository/names.js";
+import { pointId } from "../repository/names.js";
 import { bestInformed, currentEpoch, type SiteReader, type SiteRecord } from "../repository/sites.js";
 import type { Archiver } from "./archiver.js";
 import { Follower, positionAt, type FollowerOptions } from "./follower.js";
@@ -218,13 +218,7 @@ export class Roles {
     const site = this.#site;
     // Ranges that have a quorum are archived even while others cannot be opened.
     await site.setMode(FenceMode.FENCE_OPEN).finally(() => this.#archiver.start());
-    const { head } = this.#archiver.start();
-    const before = site.record.head;
-    const [now, then] = [head, before].map((each) => each && entryNamed(each.manifest));
-    if (head !== undefined && now?.segment !== then?.segment)
-      await site.update({
-        head: { ...head, link: head.link ?? (now?.chain === then?.chain ? before?.link : undefined) },
-      });
+    await site.recordHead(this.#archiver.start().head);
     await this.#publish(sites);
     const others = readable(sites).filter(({ clusterId }) => clusterId !== site.record.clusterId);
     const candidates = site.record.wantsPrimary ? [] : others.filter(asksForPromotion);

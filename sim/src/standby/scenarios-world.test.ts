@@ -98,6 +98,20 @@ describe("a simulated standby", function () {
     assert.equal(await get(b, "k01"), "second");
   });
 
+  it("takes over at once if the final point begins a new chain", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    const source = cutSource({ admin: a.admin, env: processEnvironment(a, "cuts") });
+    // To the agent, all stores have restarted since the fences closed.
+    const take = async () => ({
+      ...(await source.take()),
+      ...(a.agents.status?.role === "Demoting" && { storeBoots: ["new"] }),
+    });
+    a.agents.overrides = { ...a.agents.overrides, cuts: { take } };
+    await switchOver(a, b);
+    assert.equal(a.counts["failedSwitchover"], undefined);
+  });
+
   it("compares all rows again after a forced recovery", async () => {
     const { a, b, follow } = await start();
     await follow();

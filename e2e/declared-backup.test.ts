@@ -79,3 +79,38 @@ describe("a local cluster with backups in its file", () => {
       assert.equal(events.filter((line) => event.test(line)).length, 1, events.join("\n"));
   }).timeout(3 * WAIT_MS);
 });
+
+describe("two local clusters with spec.standby", () => {
+  const [east, west] = [new OperatedCluster(), new OperatedCluster({ gateway: true })];
+  after(() => west.close().finally(() => east.close()));
+
+  function write(site: OperatedCluster, enabled: boolean): void {
+    const backup = { destination: { directory: { path: `${east.folder}/backups` } } };
+    const config = { clusterName: "demo", prefix: "config/", data: { site: site === east ? "east" : "west" } };
+    const others = [resource("RheaKeyspace", "a", { clusterName: "demo" }), resource("RheaData", "config", config)];
+    site.write(...manifests(KEY, { backup, standby: { enabled } }, ...others));
+  }
+
+  const untilRole = ({ operator }: OperatedCluster, role: string) =>
+    operator.until(role, WAIT_MS, (status) => status.isReady && status.cluster.standby?.role === role);
+
+  async function read(site: OperatedCluster) {
+    const client = await site.client();
+    const keyspace = await client.admin.keyspaces.describe("a");
+    return { site: String(await client.get("config/site")), keyspaceId: keyspace?.id };
+  }
+
+  it("swap roles, after which the other file's documents apply @long", async () => {
+    write(east, false);
+    write(west, true);
+    await east.start();
+    await west.launch();
+    await untilRole(west, "Standby");
+    const before = await read(east);
+    write(east, true);
+    write(west, false);
+    await untilRole(west, "Primary");
+    await untilRole(east, "Standby");
+    assert.deepEqual([before.site, await read(west)], ["east", { ...before, site: "west" }]);
+  }).timeout(4 * WAIT_MS);
+});

@@ -48,3 +48,4 @@ export { startNumberedWrites } from "./numbered-writes.js";
 export type { NumberedWrites } from "./numbered-writes.js";
 export { applyGatewayExample, getFromPod } from "./gateway-example.js";
 export { useVolumeCopies } from "./volume-copies.js";
+export { auditBank, startBank } from "./bank.js";

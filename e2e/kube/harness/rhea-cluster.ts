@@ -41,6 +41,7 @@ export interface RheaClusterObject extends KubeObject {
     readonly endpoints?: unknown;
     readonly pd?: unknown;
     readonly clusterId?: number;
+    readonly standby?: Readonly<Partial<Record<"role" | "promotedFromPoint" | "divergedPoint", string>>>;
     readonly backup?: Readonly<
       Partial<Record<"earliestRestorableTime" | "latestRestorableTime" | "lastVerifiedTime", string>>
     >;

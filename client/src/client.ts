@@ -1,6 +1,6 @@
 /** Assembles a client from its parts: the public calls, the sender that delivers them, the router and the PD client. */
 import { RheaError, sleep, retry } from "@rhea/common";
-import type { Store } from "@rhea/proto";
+import { STANDBY_CALLS, type Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
 import { DATA_CALLS } from "./arguments/data-calls.js";
@@ -16,7 +16,7 @@ import { createRaiseCalls, type RaiseCalls } from "./calls/raise.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";
 import { createSequenceCalls, type SequenceCalls } from "./calls/sequences.js";
 import { createSingleKeyCalls, type SingleKeyCalls } from "./calls/single-key.js";
-import { StandbyCalls, registerStandbyCalls } from "./calls/standby.js";
+import { RoutedStandbyCalls } from "./calls/standby.js";
 import type { ClientEnvironment } from "./environment.js";
 import { KnownCluster } from "./known-cluster.js";
 import type { RenewCalls } from "./locks/keep-alive.js";
@@ -172,8 +172,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
       locks.close();
     },
   };
-  registerStandbyCalls(client, new StandbyCalls(ctx, pd));
-  return withChecks(client, DATA_CALLS);
+  return Object.assign(withChecks(client, DATA_CALLS), { [STANDBY_CALLS]: new RoutedStandbyCalls(ctx, pd) });
 }
 
 /** Creates only the admin API. Throws INVALID_ARGUMENT for wrong options. */

@@ -115,6 +115,7 @@ export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
+export { STANDBY_CALLS, standbyCallsOf, type StandbyCalls, type StoredRow } from "./standby-calls.js";
 export { NOT_PRIMARY, STANDBY_GATE } from "./standby.js";
 export { OPENING_PHASES, PROTOCOL_VERSION, UNKNOWN_TXN_OPS } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";

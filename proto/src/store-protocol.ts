@@ -1,4 +1,4 @@
-/** The version of the client stream protocol. A store refuses any other, so raising it locks out all existing clients. */
+/** The version of the client stream protocol. A store refuses any other, so raising it locks out existing clients. */
 export const PROTOCOL_VERSION = 1;
 
 /** In a store's refusal of a transaction's newer operation. Released clients and stores have this text. */

@@ -5,9 +5,8 @@
  * generation than they have seen. So neither a late command nor a second agent can undo a later step.
  */
 import type { CallOptions, RheaClient } from "@rhea/client";
-import { standbyCallsOf, type StandbyCalls } from "@rhea/client/internal/standby";
 import { RheaError, type Clock, type ErrorCode } from "@rhea/common";
-import { FenceMode, STANDBY_GATE } from "@rhea/proto";
+import { FenceMode, STANDBY_GATE, standbyCallsOf, type StandbyCalls } from "@rhea/proto";
 import { entryNamed } from "../repository/names.js";
 import type { Repository } from "../repository/restore-point.js";
 import { decodeSite, encodeSite, putSiteObject, type ArchiveHead, type SiteRecord } from "../repository/sites.js";

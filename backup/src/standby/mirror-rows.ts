@@ -1,7 +1,6 @@
 /** Writes archived rows into a standby. Where the archive has all rows of a range, only the differences are written. */
-import type { StoredRow } from "@rhea/client/internal/standby";
 import { asBuffer, type KeyRange } from "@rhea/common";
-import { TxnIntent, toBytes } from "@rhea/proto";
+import { TxnIntent, toBytes, type StoredRow } from "@rhea/proto";
 import { intersectionOf, mergeJoin, type Batches } from "../restore/layers.js";
 import { ALL_KEYS, INTENTS, engineRange } from "../restore/materialize.js";
 import type { LocalSite } from "./local-site.js";

@@ -1,9 +1,8 @@
 /**
  * Turns a standby into the primary. Once its record says `Promoting`, the rest needs no location, and is repeatable.
  */
-import type { StoredRow } from "@rhea/client/internal/standby";
 import { decodeRowBlock } from "@rhea/common";
-import { FenceMode, ROW_KINDS, defaultMargins } from "@rhea/proto";
+import { FenceMode, ROW_KINDS, defaultMargins, type StoredRow } from "@rhea/proto";
 import { listHeads } from "../repository/chain.js";
 import { entryNamed, parseChain } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";

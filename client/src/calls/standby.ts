@@ -1,14 +1,12 @@
 /** The calls with which a backup agent fences its cluster and mirrors rows into it (docs/internals/standby.md). */
 import {
   EMPTY_BYTES,
-  RheaError,
   decodeRowBlock,
   encodeRowBlock,
   fromLatin1,
   intersection,
   toLatin1,
   type KeyRange,
-  type RowChange,
 } from "@rhea/common";
 import {
   CommandKind,
@@ -22,6 +20,8 @@ import {
   type FenceInit,
   type KvResult,
   type ReadInit,
+  type StandbyCalls,
+  type StoredRow,
 } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
 import type { CallOptions } from "../options.js";
@@ -29,9 +29,6 @@ import type { Route } from "../routing/route.js";
 import type { Operation } from "../sending/operation.js";
 import { commandResult, readResult, send, type CallContext } from "./call-context.js";
 import { fanOut, type FanOutWork, type PartFailure, type Piece } from "./fan-out.js";
-
-/** A row by its engine key. `expiresAtMs` counts from now. */
-export type StoredRow = Exclude<RowChange, { kind: "deleteRange" }>;
 
 /** A call to PD waits for about a second. */
 const PLACEMENT_ATTEMPTS = 60;
@@ -42,8 +39,7 @@ function throwFirst([failure]: readonly PartFailure<Piece>[]): void {
   if (failure !== undefined) throw failure.error;
 }
 
-/** For administrators, from feature level 11. Keys are Latin-1. */
-export class StandbyCalls {
+export class RoutedStandbyCalls implements StandbyCalls {
   readonly #ctx: CallContext;
   readonly #pd: PdClient;
 
@@ -52,19 +48,16 @@ export class StandbyCalls {
     this.#pd = pd;
   }
 
-  /** Closes PD's restore gate. Resolves to a Unix time above that of every timestamp which PD has issued. */
   async closeGate(generation: number, options: CallOptions): Promise<number> {
     const request = { header: this.#pd.header, backup: STANDBY_GATE, generation };
     return (await this.#pd.call(PdMethods.SetRestore, request, this.#withTimeout(options))).timestampsEndMs;
   }
 
-  /** Rejects with OPERATION_REFUSED if the gate was closed at a later generation. */
   async openGate(generation: number, options: CallOptions): Promise<void> {
     const request = { header: this.#pd.header, backup: STANDBY_GATE, generation, end: true };
     await this.#pd.call(PdMethods.SetRestore, request, this.#withTimeout(options));
   }
 
-  /** The fences of the regions in a range, in any order. */
   async fences(range: KeyRange, options: CallOptions): Promise<Fence[]> {
     const fences: Fence[] = [];
     const work: FanOutWork<KeyRange> = {
@@ -77,7 +70,6 @@ export class StandbyCalls {
     return fences;
   }
 
-  /** After a failure, some regions may have the fence. Rejects with OPERATION_REFUSED for an outdated generation. */
   async setFences(range: KeyRange, fence: FenceInit, options: CallOptions): Promise<void> {
     const work: FanOutWork<KeyRange> = {
       name: "setFences",
@@ -93,7 +85,6 @@ export class StandbyCalls {
     throwFirst(await fanOut(this.#ctx, [range], work, options));
   }
 
-  /** Pages through the rows of one kind, in key order. */
   async *rows(
     rowKind: string,
     range: KeyRange,
@@ -119,7 +110,6 @@ export class StandbyCalls {
     } while (routeKey !== "" && (range.end === "" || routeKey < range.end));
   }
 
-  /** Writes sorted rows of one kind, and has PD make the regions of the keyspaces among them. */
   async mirror(rows: readonly StoredRow[], header: Omit<Mirror, "block">, options: CallOptions): Promise<void> {
     let pieces = rows.map((row) => ({ start: row.key.slice(1), row }));
     const work: FanOutWork<(typeof pieces)[number]> = {
@@ -146,18 +136,4 @@ export class StandbyCalls {
   #withTimeout({ signal, timeoutMs = this.#ctx.options.timeoutMs }: CallOptions) {
     return { signal, timeoutMs };
   }
-}
-
-const byAdmin = new WeakMap<object, StandbyCalls>();
-
-/** They are no part of the client's own interface, because only the backup agent has a use for them. */
-export function registerStandbyCalls(client: { readonly admin: object }, calls: StandbyCalls): void {
-  byAdmin.set(client.admin, calls);
-}
-
-/** Throws INVALID_ARGUMENT for a client that this package has not made. */
-export function standbyCallsOf(client: { readonly admin: object }): StandbyCalls {
-  const calls = byAdmin.get(client.admin);
-  if (calls === undefined) throw new RheaError("INVALID_ARGUMENT", "a standby needs a client from createClient");
-  return calls;
 }

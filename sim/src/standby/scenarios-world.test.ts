@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { backupOnce, cutSource, decideBootstrap, memoryObjectStore, type ObjectStore } from "@rhea/backup";
 import { createClient } from "@rhea/client";
-import { standbyCallsOf } from "@rhea/client/internal/standby";
 import { RheaError, sleep } from "@rhea/common";
-import { FEATURE_LEVEL } from "@rhea/proto";
+import { FEATURE_LEVEL, standbyCallsOf } from "@rhea/proto";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { regionOf } from "../keyspaces/keyspace-cluster.js";
 import { finishCall, waitFor } from "../merges/merge-context.js";

@@ -2,7 +2,7 @@
 import type { Operation, ScanRegionsResponse } from "@rhea/client";
 import { InvariantError } from "@rhea/common";
 import type { Row } from "@rhea/etcd";
-import { PeerRole, ROW_KINDS, keyspaceAt, keyspaceRange } from "@rhea/proto";
+import { PeerRole, ROW_KINDS, keyspaceRange } from "@rhea/proto";
 import { descriptorFromProto, differences, digestRegion, type RegionDescriptor, type RegionHandle } from "@rhea/store";
 import type { SimStore } from "./sim-store.js";
 

@@ -1,5 +1,5 @@
 /** Validates the admin commands with which a backup agent fences its cluster and mirrors another's rows into it. */
-import { EMPTY_BYTES, RheaError, decodeRowBlock, isInRange, toLatin1, type RowChange } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, decodeRowBlock, isInRange, toLatin1 } from "@rhea/common";
 import {
   CommandKind,
   Fence,
@@ -9,6 +9,7 @@ import {
   Mirror,
   STANDBY_LEVEL,
   type Command,
+  type StoredRow,
 } from "@rhea/proto";
 import { LOCKS, USER_NAMESPACES } from "../../format/keys.js";
 import { decodeLock } from "../../format/lock-record.js";
@@ -16,13 +17,10 @@ import { checkKeyCount } from "./checks.js";
 
 const MAX_RECORD_LENGTH = 64 << 10;
 
-/** `expiresAtMs` counts from the entry's timestamp. */
-export type MirroredRow = Exclude<RowChange, { kind: "deleteRange" }>;
-
-export function decodeMirror({ value, key, endKey }: Command): Mirror & { readonly rows: readonly MirroredRow[] } {
+export function decodeMirror({ value, key, endKey }: Command): Mirror & { readonly rows: readonly StoredRow[] } {
   const mirror = Mirror.decode(value ?? EMPTY_BYTES);
   const [start, end] = [toLatin1(key), toLatin1(endKey)];
-  const rows: MirroredRow[] = [];
+  const rows: StoredRow[] = [];
   for (const row of decodeRowBlock(mirror.block)) {
     if (row.kind === "deleteRange" || !isInRange(row.key.slice(1), start, end))
       throw new Error("a row is outside of its range");

@@ -1,17 +1,17 @@
 /** Applies CMD_MIRROR, which writes rows of the primary's archive into a standby's region. */
 import { RheaError } from "@rhea/common";
 import { ROW_OVERHEAD } from "@rhea/etcd";
-import { FenceMode, keyspaceAt, type Command, type Extent } from "@rhea/proto";
+import { FenceMode, keyspaceAt, type Command, type Extent, type StoredRow } from "@rhea/proto";
 import { KEYSPACES, LOCKS } from "../../format/keys.js";
 import { decodeLock, encodeLock } from "../../format/lock-record.js";
 import { encodeEnvelope, valueIn } from "../../format/value-envelope.js";
-import { decodeMirror, type MirroredRow } from "../commands/standby.js";
+import { decodeMirror } from "../commands/standby.js";
 import { whyUnsplittable } from "../keyspace/unsplittable.js";
 import type { Region } from "../region.js";
 import { writeRevision, type Row } from "../write-revision.js";
 import { supersededError } from "./fence.js";
 
-function encodeRow(row: MirroredRow, revision: number, nowMs: number): Row {
+function encodeRow(row: StoredRow, revision: number, nowMs: number): Row {
   const { key } = row;
   if (row.kind === "delete") return { key, envelope: undefined };
   const endsAt = nowMs + row.expiresAtMs;
@@ -20,7 +20,7 @@ function encodeRow(row: MirroredRow, revision: number, nowMs: number): Row {
 }
 
 /** A loaded keyspace counts its own rows. PD needs the size of an unloaded one too. */
-async function keyspaceSizeAfter({ context, size }: Region, rows: readonly MirroredRow[]): Promise<Extent> {
+async function keyspaceSizeAfter({ context, size }: Region, rows: readonly StoredRow[]): Promise<Extent> {
   await context.overlay.prefetch(
     rows.map(({ key }) => key),
     "high",

@@ -16,7 +16,7 @@ export function readFence({ fence, revision }: RegionView): ReadResultInit {
   return { value: toBytes(Fence, { ...fence, revision }) };
 }
 
-function allRows({ context }: RegionView, range: KvRange): AsyncIterable<readonly KvEntry[]> {
+function allRows({ context }: RegionView, range: KvRange): AsyncIterable<readonly KvEntry[], void> {
   return inSlices(context.overlay.iterate(range), SLICE_ROWS);
 }
 

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { archiveFixture } from "../testing/archive-fixture.js";
+import { listChains } from "./catalog.js";
 import type { Manifest } from "./manifest.js";
 import { pointId } from "./names.js";
 import { resolvePoint } from "./resolve.js";
 import type { PointSelector } from "./restore-point.js";
+import { relatedChains } from "./select-cluster.js";
 import { encodeSite, putSiteObject } from "./sites.js";
 
 function sharedRepository() {
@@ -60,6 +62,11 @@ describe("choosing among clusters", () => {
       assert.equal(await chosen(selector), 8);
     assert.equal(await chosen({ atMs: timeMs, preferredClusterId: 8 }), 7);
     assert.equal(await chosen({ clusterId: 7 }), 7);
+    const history = await relatedChains(repository, await listChains(repository.store), 8);
+    assert.deepEqual(
+      history.map(({ clusterId }) => clusterId),
+      [7, 8, 7],
+    );
   });
 
   it("asks among clusters that ran side by side, even if one was restored", async () => {

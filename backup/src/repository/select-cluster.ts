@@ -146,15 +146,20 @@ async function primariesAt(
   };
 }
 
-/** The chains of a cluster, of those that it was restored from, and of its successors. */
+/** The chains of a cluster, of those that it was restored from, of its successors, and of their standbys. */
 export async function relatedChains(
   repository: Repository,
   chains: readonly ChainSummary[],
   id: number,
 ): Promise<ChainSummary[]> {
   const lineages = await restoreLineages(repository, groupByCluster(chains));
-  const ids = lineages.map((each) => each.map(({ clusterId }) => clusterId)).find((each) => each.includes(id)) ?? [id];
-  return chains.filter(({ clusterId }) => ids.includes(clusterId));
+  const sites = await new SiteReader(repository).read();
+  const groupOf = (clusterId: number): number => siteOf(sites, clusterId)?.groupId ?? clusterId;
+  const related = lineages
+    .map((each) => each.map(({ clusterId }) => groupOf(clusterId)))
+    .filter((each) => each.includes(groupOf(id)));
+  const groups = new Set([groupOf(id), ...related.flat()]);
+  return chains.filter(({ clusterId }) => groups.has(groupOf(clusterId)));
 }
 
 /**

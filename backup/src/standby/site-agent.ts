@@ -25,7 +25,7 @@ const CALL_TIMEOUT_MS = 15_000;
 const MAX_POLL_MS = 2_500;
 /** Backups must not depend on the first region, which has the record. */
 const RECORD_WAIT_MS = 3_000;
-const UNNOTICED = "the primary has not noticed this standby yet; one of release 0.2.0 never does, and cannot be fenced";
+const UNNOTICED = "the primary has not noticed this standby yet, which takes a minute from release 0.3.0 on";
 const OTHER_USERS = "the primary has other users or grants than this standby, which keeps its own when it is promoted";
 
 export interface SiteAgentOptions extends AgentOptions, RoleOptions {
@@ -114,9 +114,12 @@ export class SiteAgent {
   #standbyStatus(): StandbyStatus | undefined {
     if (!this.#isInvolved) return undefined;
     const record = this.#local?.site.stored;
-    let status: StandbyStatus = { reason: "Copying", message: "checking the cluster and the location" };
+    let status: StandbyStatus = { reason: "Starting", message: "checking the cluster and the location" };
     if (record !== undefined)
-      status = { ...describeSite(record), ...(record.role === "Primary" && this.#local?.roles.progress) };
+      status = {
+        ...describeSite(record, this.#options.failoverFromEpoch),
+        ...(record.role === "Primary" && this.#local?.roles.progress),
+      };
     else if (this.#isLoaded && this.#archiver.agent !== undefined)
       status = { role: "Primary", reason: "WaitingForStandby", message: NO_SUCCESSOR };
     const failure = this.#failures.summary;

@@ -8,6 +8,7 @@ export interface StandbyStatus {
   readonly epoch?: number;
   readonly primaryClusterId?: number;
   readonly reason:
+    | "Starting"
     | "Serving"
     | "WaitingForStandby"
     | "Copying"
@@ -29,17 +30,21 @@ export interface StandbyStatus {
 
 export const NO_SUCCESSOR = "still serving, because no standby asks to be the primary: turn off --standby on one";
 
-function explain(record: SiteRecord): [StandbyStatus["reason"], string] {
+function explain(record: SiteRecord, failoverFromEpoch: number | undefined): [StandbyStatus["reason"], string] {
   const { role, wantsPrimary, position } = record;
   const { epoch, clusterId } = currentEpoch(record);
   if (role === "Primary")
     return wantsPrimary ? ["Serving", `the primary of epoch ${epoch}`] : ["WaitingForStandby", NO_SUCCESSOR];
+  if (role === "Fenced" && !wantsPrimary)
+    return ["Superseded", `archiving its diverged writes before it follows cluster ${clusterId}`];
   if (role === "Fenced") {
     const advice = "to follow it, which replaces this cluster's data, turn on --standby";
     return ["Superseded", `cluster ${clusterId} has become the primary by a forced failover: ${advice}`];
   }
   if (clusterId === record.clusterId) return ["SwitchingOver", `becoming the primary of epoch ${epoch}`];
   if (position === undefined) return ["Copying", `copying the data of cluster ${clusterId}`];
+  if (failoverFromEpoch === epoch)
+    return ["SwitchingOver", `applying the last points of cluster ${clusterId} for a failover`];
   if (wantsPrimary) {
     const advice = `turn on --standby there, or if it is lost, set --failover-from-epoch=${epoch} here`;
     const loss = position.epoch < epoch ? `, which would lose all writes of epoch ${epoch}: none has arrived` : "";
@@ -50,11 +55,11 @@ function explain(record: SiteRecord): [StandbyStatus["reason"], string] {
   return ["Following", `following cluster ${clusterId}`];
 }
 
-export function describeSite(record: SiteRecord): StandbyStatus {
+export function describeSite(record: SiteRecord, failoverFromEpoch?: number): StandbyStatus {
   const { role, position, divergedPoint } = record;
   const { epoch, clusterId, manifest } = currentEpoch(record);
   const applied = role === "Fenced" ? undefined : position && entryNamed(position.manifest.name);
-  const [reason, message] = explain(record);
+  const [reason, message] = explain(record, failoverFromEpoch);
   return {
     role,
     epoch,

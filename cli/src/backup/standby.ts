@@ -4,10 +4,17 @@ import { nodeClock } from "@rhea/common/env-node";
 import { printText, type CommandContext } from "../commands/context.js";
 
 const ALONE = { role: "Primary", reason: "Serving", message: "this cluster has no standby" } as const;
+const CLOSED = {
+  reason: "Starting",
+  message: "the cluster is closed until it has been restored, or has become a standby",
+} as const;
+const ADVICE = "If this lasts, see the Primary condition or the log of the backup agent.\n";
 
 export async function showStandby(context: CommandContext): Promise<void> {
+  const client = await context.anotherClient({ forRestore: true });
   const status: StandbyStatus =
-    (await readStandbyStatus(await context.anotherClient({ forRestore: true }), nodeClock)) ?? ALONE;
+    (await readStandbyStatus(client, nodeClock)) ??
+    ((await client.admin.clusterInfo()).restore === null ? ALONE : CLOSED);
   const { appliedTime } = status;
   const lagSeconds =
     appliedTime === undefined
@@ -22,5 +29,6 @@ export async function showStandby(context: CommandContext): Promise<void> {
     "Promoted from": status.promotedFromPoint,
     "Diverged point": status.divergedPoint,
   }).flatMap(([label, value]) => (value === undefined ? [] : `${`${label}:`.padEnd(16)}${value}\n`));
+  if (status.reason !== "Serving" && status.reason !== "Following") lines.push(ADVICE);
   await printText(context, { ...status, lagSeconds }, lines.join(""));
 }

@@ -74,9 +74,11 @@ async function measureSize(
   const perSecond = (await runLoad({ outstanding: 256, seconds }, put)).perSecond / 4;
   const digest = await generateRows(mb, (batch) => primary.client.putAll(batch));
 
+  const first = await startAgent(primary, repository);
+  await until("the first base is archived", first.hasArchived, WAIT_MS);
+  await first.stop();
   // The primary goes on serving until the standby asks to take over.
   const archiver = await startAgent(primary, repository, "--standby");
-  await until("the first base is archived", archiver.hasArchived, WAIT_MS);
   const beganMs = Date.now();
   const follower = await startAgent(standby, repository, "--standby");
   await until("the first copy is applied", async () => (await follower.appliedMs()) > 0, WAIT_MS);

@@ -6,7 +6,7 @@ import { ALL_KEYS, INTENTS, engineRange } from "../restore/materialize.js";
 import type { LocalSite } from "./local-site.js";
 
 const BATCH = { rows: 2_048, bytes: 1 << 20 } as const;
-const BATCHES_IN_FLIGHT = 6;
+const BATCHES_IN_FLIGHT = 4;
 const BULK_TIMEOUT_MS = 60_000;
 
 /**

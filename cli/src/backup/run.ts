@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import { SiteAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError, type Logger } from "@rhea/common";
@@ -122,6 +123,8 @@ function standbySettings(context: CommandContext, flags: RunFlags) {
   if (failoverFromEpoch === 0) throw new RheaError("INVALID_ARGUMENT", "--failover-from-epoch: epochs count from 1");
   if (failoverFromEpoch !== undefined && flags.standby === true)
     throw new RheaError("INVALID_ARGUMENT", "--failover-from-epoch makes the cluster the primary: leave out --standby");
+  // Rows outlive several collections while they are written, so V8 would let the young generation grow to 128 MiB.
+  if (flags.standby === true) setFlagsFromString("--semi-space-growth-factor=1");
   return {
     isStandby: flags.standby,
     sourceClusterId: optionalNumber(flags.sourceCluster, "--source-cluster"),

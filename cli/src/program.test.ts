@@ -249,9 +249,9 @@ describe("rheactl", () => {
       return put(key, value);
     };
     connected = client;
-    const lines = Array.from({ length: 8 }, (_, i) => JSON.stringify({ key: `${i}`, value: "x".repeat(600_000) }));
+    const lines = Array.from({ length: 9 }, (_, i) => JSON.stringify({ key: `${i}`, value: "x".repeat(600_000) }));
     await rheactl(["import"], lines.join("\n"));
-    assert.deepEqual([values.size, most], [8, 4]);
+    assert.deepEqual([values.size, most], [9, 7]);
   });
 
   it("refuses to import a directory", async () => {

@@ -174,6 +174,9 @@ for (const kind of ["leveldb", "memory"] as const) {
         [{ kind: ReadKind.READ_WATCH_LOCK, key: b("lock") }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
         [{ kind: ReadKind.READ_SCAN_LOCKS }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
         [{ ...watch, changes: { from } }, 3, 30],
+        // Like a backup, a standby's comparison is no load that PD should balance.
+        [{ kind: ReadKind.READ_ROWS, rowKind: "d" }, 0, 0],
+        [{ kind: ReadKind.READ_FENCE }, 0, 0],
       ];
       const withoutRows: number[] = [
         ReadKind.READ_NONE,

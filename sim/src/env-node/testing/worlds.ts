@@ -23,14 +23,14 @@ export function itReplays(run: Run, seed: number): void {
   }).timeout(CAMPAIGN_TIMEOUT_MS);
 }
 
-/** `sample`: for a costly campaign, the seeds of a further test without the title's `@long`. */
+/** `sample`: for a costly campaign, the seeds of a further test without the title's tag. */
 export function itHolds(title: string, campaign: Campaign & { readonly sample?: string }): void {
   const { run, seeds, sample, sometimes = [], minCompleted = 0 } = campaign;
   if (process.env["WORLD"] !== undefined) {
     itReplays(run, Number(process.env["WORLD"]));
     return;
   }
-  if (sample !== undefined) itHolds(title.replace("@long", `(seeds ${sample})`), { run, seeds: sample });
+  if (sample !== undefined) itHolds(title.replace(/@\w+/, `(seeds ${sample})`), { run, seeds: sample });
   const [first = 1, last = first] = seeds.split("-").map(Number);
   assert.ok(first <= last, `"${seeds}" is no range of seeds, such as 1-8`);
   it(title, async () => {

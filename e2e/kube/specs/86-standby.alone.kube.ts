@@ -166,12 +166,14 @@ describe("a standby cluster", function () {
 
     const acknowledged = bank.acknowledged.toSorted((a, b) => a.number - b.number);
     assert.equal(new Set(acknowledged.map(({ number }) => number)).size, acknowledged.length, "a number was reused");
-    assert.ok(acknowledged[0]!.number > transfers);
+    assert.ok(acknowledged.every(({ number }) => number > transfers));
     const first = acknowledged.findIndex(({ client }) => client === next);
-    assert.ok(first > 0 && acknowledged.slice(first).every(({ client }) => client === next), "both took writes");
-    note("writes paused for", `${Math.round(acknowledged[first]!.atMs - acknowledged[first - 1]!.atMs)} ms`);
+    const [lastOfOld, firstOfNext] = [acknowledged[first - 1], acknowledged[first]];
+    assert.ok(lastOfOld && firstOfNext, "one of the clusters took no writes");
+    assert.ok(!acknowledged.slice(first).some(({ client }) => client !== next), "both took writes");
+    note("writes paused for", `${Math.round(firstOfNext.atMs - lastOfOld.atMs)} ms`);
     transfers = await auditBank(next);
-    assert.ok(transfers >= acknowledged.at(-1)!.number);
+    assert.ok(acknowledged.every(({ number }) => number <= transfers));
     await assert.rejects(old.put("late", "x", { timeoutMs: 2_000 }));
     assert.deepEqual(
       [String(await next.get("config/currency")), await etcdGet(etcdAt(to), "config/currency")],

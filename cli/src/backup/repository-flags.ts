@@ -3,6 +3,7 @@
  * other versions, so they must not be renamed.
  */
 import { setFlagsFromString } from "node:v8";
+import { freeBuffersEarly } from "@rhea/common/env-node";
 import type { Command } from "commander";
 import type { ObjectCodec, ObjectStore } from "@rhea/backup";
 import type { CliEnvironment } from "../environment.js";
@@ -36,6 +37,7 @@ export async function openRepositoryStorage(
 ): Promise<{ store: ObjectStore; codec: ObjectCodec }> {
   // Listings leave much garbage, and V8 would let the heap grow to four times its live size, beyond a pod's request.
   setFlagsFromString("--heap-growing-percent=50");
+  freeBuffersEarly();
   // Loaded late, so that other commands start without it.
   const { nodeObjectCodec, openObjectStore } = await import("@rhea/backup/env-node");
   return {

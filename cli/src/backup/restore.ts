@@ -53,7 +53,6 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   // Dead buffers count as growth until they are swept, so with a small heap V8 would spend half of the CPU time on full
   // collections.
   setFlagsFromString("--heap-growing-percent=100");
-  setFlagsFromString("--no-concurrent-array-buffer-sweeping");
   const atMs = flags.at === undefined ? undefined : await parseAt(repository, flags.at, Date.now());
   const forRestore = scope.kind === "cluster";
   const target = await inspectTarget(await context.anotherClient({ forRestore }), scope);

@@ -13,3 +13,4 @@ export { expandHome, readTextFile, readUserFile } from "./user-files.js";
 export { freeGradually } from "./free-gradually.js";
 export { openAuditLog, type ProcessAuditLog } from "./audit-log.js";
 export { maxOpenFiles } from "./open-files.js";
+export { freeBuffersEarly } from "./buffer-gc.js";

@@ -1,27 +1,6 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { idleCollector } from "./gc-tuning.js";
-
-describe("a store that serves keyspaces", () => {
-  it("has V8 free dead buffers before a scavenge returns, with flags that this Node knows @slow", function () {
-    this.timeout(60_000);
-    const script = `
-      import { keepHeapSmall } from ${JSON.stringify(new URL("gc-tuning.ts", import.meta.url).href)};
-      keepHeapSmall({ servesKeyspaces: true });
-      gc();
-      const before = process.memoryUsage().arrayBuffers;
-      for (let round = 0; round < 20; round++) {
-        for (let row = 0; row < 2_000; row++) Buffer.allocUnsafeSlow(4_096);
-        gc({ type: "minor" });
-        if (process.memoryUsage().arrayBuffers > before + 2 ** 20) process.exit(3);
-      }`;
-    const flags = ["--expose-gc", "--import=tsx", "--input-type=module", "--eval", script];
-    const { status, stderr } = spawnSync(process.execPath, flags, { encoding: "utf8" });
-    assert.equal(status, 0, stderr);
-    assert.doesNotMatch(stderr, /flag/);
-  });
-});
 
 describe("the idle collector", () => {
   it("collects when the process has grown and is idle, once more five polls later, and then stops @slow", async () => {

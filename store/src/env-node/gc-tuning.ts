@@ -4,6 +4,7 @@
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { freeBuffersEarly } from "@rhea/common/env-node";
 
 const POLL_MS = 5_000;
 /** Share of the time in which the event loop works, below which a pause of some tens of ms meets few requests. */
@@ -67,9 +68,7 @@ export function keepHeapSmall({ servesKeyspaces }: { readonly servesKeyspaces: b
   // After one backlog, V8 would allocate queue entries in the old generation for good. Dead ones there keep their calls
   // alive until a full collection.
   if (servesKeyspaces) setFlagsFromString("--no-allocation-site-pretenuring");
-  // V8 counts dead buffers until a background thread has freed them. A list or an index load allocates them so fast
-  // that this lag would start one full collection after another, each of which marks the whole index.
-  if (servesKeyspaces) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+  freeBuffersEarly();
   const poll = idleCollector(MAX_HEAP_BYTES);
   let use = performance.eventLoopUtilization();
   setInterval(() => {

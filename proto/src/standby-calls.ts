@@ -30,11 +30,13 @@ export interface StandbyCalls {
   /** After a failure, some regions may have the fence. Rejects with OPERATION_REFUSED for an outdated generation. */
   setFences(range: KeyRange, fence: FenceInit, options: CallOptions): Promise<void>;
   /** Pages through the rows of one kind, in key order. */
-  rows(
+  rows(rowKind: string, range: KeyRange, options: CallOptions): AsyncGenerator<StoredRow[]>;
+  /** Like `rows`, but asks all regions at once, and holds the whole result in memory. */
+  allRows(
     rowKind: string,
     range: KeyRange,
     options: CallOptions & { readonly expiredOnly?: boolean },
-  ): AsyncGenerator<StoredRow[]>;
+  ): Promise<StoredRow[]>;
   /** Writes sorted rows of one kind, and has PD make the regions of the keyspaces among them. */
   mirror(rows: readonly StoredRow[], header: Omit<Mirror, "block">, options: CallOptions): Promise<void>;
 }

@@ -46,10 +46,11 @@ export const asksForPromotion = ({ role, wantsPrimary }: SiteRecord): boolean =>
 async function archiveLocks({ site, repository }: Dependencies): Promise<string> {
   const { record, generation } = site;
   const block = new RowBlockWriter();
-  for await (const rows of site.calls.rows(ROW_KINDS.values.prefix, ALL_KEYS, { ...site.call, expiredOnly: true }))
-    for (const row of rows) block.add(row);
-  for await (const rows of site.calls.rows(ROW_KINDS.locks.prefix, ALL_KEYS, site.call))
-    for (const row of rows) block.add(row);
+  const kinds = await Promise.all([
+    site.calls.allRows(ROW_KINDS.values.prefix, ALL_KEYS, { ...site.call, expiredOnly: true }),
+    site.calls.allRows(ROW_KINDS.locks.prefix, ALL_KEYS, site.call),
+  ]);
+  for (const row of kinds.flat()) block.add(row);
   return putSiteObject(repository, { ...record, generation }, "locks", block.finish());
 }
 

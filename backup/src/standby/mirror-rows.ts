@@ -1,6 +1,6 @@
 /** Writes archived rows into a standby. Where the archive has all rows of a range, only the differences are written. */
 import { asBuffer, type KeyRange } from "@rhea/common";
-import { TxnIntent, toBytes, type StoredRow } from "@rhea/proto";
+import { ROW_KINDS, TxnIntent, toBytes, type StoredRow } from "@rhea/proto";
 import { intersectionOf, mergeJoin, type Batches } from "../restore/layers.js";
 import { ALL_KEYS, INTENTS, engineRange } from "../restore/materialize.js";
 import type { LocalSite } from "./local-site.js";
@@ -64,8 +64,13 @@ export async function mirrorRows(site: LocalSite, { kind, rows, replaced, revisi
   const { calls, generation } = site;
   const call = { ...site.call, timeoutMs: BULK_TIMEOUT_MS };
   async function* localRows(): Batches<StoredRow> {
-    for (const { start, end } of replaced.flatMap((range) => intersectionOf(range, engineRange(kind, ALL_KEYS)) ?? []))
-      yield* calls.rows(kind, { start: start.slice(1), end: end.slice(1) }, call);
+    const ranges = replaced.flatMap((range) => intersectionOf(range, engineRange(kind, ALL_KEYS)) ?? []);
+    for (const { start, end } of ranges) {
+      const keys = { start: start.slice(1), end: end.slice(1) };
+      // Locks are few, and writes pause while they are read.
+      if (kind === ROW_KINDS.locks.prefix) yield await calls.allRows(kind, keys, call);
+      else yield* calls.rows(kind, keys, call);
+    }
   }
   const differences = mergeJoin(rows, localRows(), (archived, local): StoredRow | undefined => {
     if (archived === undefined) return local && { kind: "delete", key: local.key };

@@ -39,6 +39,17 @@ function throwFirst([failure]: readonly PartFailure<Piece>[]): void {
   if (failure !== undefined) throw failure.error;
 }
 
+function pageRead(rowKind: string, start: string, end: string): ReadInit {
+  return { kind: ReadKind.READ_ROWS, rowKind, key: fromLatin1(start), endKey: fromLatin1(end) };
+}
+
+/** `next` is where the region's following page starts, if it has one. */
+function decodePage(result: KvResult): { rows: StoredRow[]; next: string | undefined } {
+  const { value, lastKey } = readResult(result);
+  const rows = [...decodeRowBlock(value ?? EMPTY_BYTES)].filter((row) => row.kind === "put");
+  return { rows, next: lastKey === null ? undefined : `${toLatin1(lastKey)}\0` };
+}
+
 export class RoutedStandbyCalls implements StandbyCalls {
   readonly #ctx: CallContext;
   readonly #pd: PdClient;
@@ -85,22 +96,12 @@ export class RoutedStandbyCalls implements StandbyCalls {
     throwFirst(await fanOut(this.#ctx, [range], work, options));
   }
 
-  async *rows(
-    rowKind: string,
-    range: KeyRange,
-    options: CallOptions & { readonly expiredOnly?: boolean },
-  ): AsyncGenerator<StoredRow[]> {
-    const readFor = ({ routeKey }: Operation, route: Route): ReadInit => ({
-      kind: ReadKind.READ_ROWS,
-      rowKind,
-      expiredOnly: options.expiredOnly,
-      key: fromLatin1(routeKey),
-      endKey: fromLatin1(intersection(range, route).end),
-    });
+  async *rows(rowKind: string, range: KeyRange, options: CallOptions): AsyncGenerator<StoredRow[]> {
+    const readFor = ({ routeKey }: Operation, route: Route): ReadInit =>
+      pageRead(rowKind, routeKey, intersection(range, route).end);
     const decode = (result: KvResult, { route }: Operation): { rows: StoredRow[]; next: string } => {
-      const { value, lastKey } = readResult(result);
-      const rows = [...decodeRowBlock(value ?? EMPTY_BYTES)].filter((row) => row.kind === "put");
-      return { rows, next: lastKey === null ? (route?.end ?? "") : `${toLatin1(lastKey)}\0` };
+      const { rows, next = route?.end ?? "" } = decodePage(result);
+      return { rows, next };
     };
     let routeKey = range.start;
     do {
@@ -108,6 +109,27 @@ export class RoutedStandbyCalls implements StandbyCalls {
       yield rows;
       routeKey = next;
     } while (routeKey !== "" && (range.end === "" || routeKey < range.end));
+  }
+
+  async allRows(
+    rowKind: string,
+    range: KeyRange,
+    options: CallOptions & { readonly expiredOnly?: boolean },
+  ): Promise<StoredRow[]> {
+    const [pages, unread] = [new Array<StoredRow[]>(), [range]];
+    const work: FanOutWork<KeyRange> = {
+      name: "rows",
+      clip,
+      maxPieces: 1,
+      read: ([{ start, end } = range]) => ({ ...pageRead(rowKind, start, end), expiredOnly: options.expiredOnly }),
+      onResponse([{ end } = range], result) {
+        const { rows, next } = decodePage(result);
+        pages.push(rows);
+        if (next !== undefined && next !== end) unread.push({ start: next, end });
+      },
+    };
+    while (unread.length > 0) throwFirst(await fanOut(this.#ctx, unread.splice(0), work, options));
+    return pages.flat().sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
   async mirror(rows: readonly StoredRow[], header: Omit<Mirror, "block">, options: CallOptions): Promise<void> {

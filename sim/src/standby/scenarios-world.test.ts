@@ -270,6 +270,25 @@ describe("a simulated standby", function () {
     assert.deepEqual((await run(b, b.client.multiGet(expired))).filter(Boolean), []);
   });
 
+  it("reads the same rows from all regions at once as page by page", async () => {
+    const { a } = await start();
+    const keys = ["a", "k01", "z"].flatMap((prefix) => [1, 2, 3].map((number) => `${prefix}${number}`));
+    for (const key of keys) await run(a, a.client.put(key, Buffer.alloc(510_000, key)));
+    const calls = standbyCallsOf(agentClient(a));
+    const range = { start: "a2", end: "" };
+    const paged = async () => {
+      const rows = [];
+      for await (const page of calls.rows("d", range, {})) rows.push(...page);
+      return rows;
+    };
+    const all = await run(a, calls.allRows("d", range, {}));
+    assert.deepEqual(
+      all.map(({ key }) => key.slice(1)),
+      [...keys.slice(1), "k01"].sort(),
+    );
+    assert.deepEqual(all, await run(a, paged()));
+  });
+
   it("keeps a late agent from opening the former primary's gate", async () => {
     const { a, b, follow } = await start();
     await follow();

@@ -199,6 +199,7 @@ class GrpcChannel implements RpcChannel {
         },
       );
       const onAbort = (): void => {
+        reject(new RheaError("CANCELLED", `${method.path} at ${this.address}: cancelled by the caller`));
         call.cancel();
       };
       if (options.signal?.aborted === true) onAbort();

@@ -65,7 +65,8 @@ export function fromStatus(error: grpc.ServiceError, what: string, details = det
     case grpc.status.DEADLINE_EXCEEDED:
       return new RheaError("DEADLINE_EXCEEDED", message, { cause: error });
     case grpc.status.CANCELLED:
-      return new RheaError("CANCELLED", message, { cause: error });
+      // grpc-js reports this too if a server dies during an upload. The caller's own cancellation is settled earlier.
+      return new RheaError("UNAVAILABLE", `${what}: the stream was reset`, { cause: error });
     case grpc.status.UNIMPLEMENTED:
       return new RheaError("VERSION_UNSUPPORTED", `${message}: ${UNKNOWN_CALL}`, {
         cause: error,

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
+import {
+  connect as connectHttp2,
+  constants,
+  createServer as createHttp2Server,
+  type ClientHttp2Session,
+} from "node:http2";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { mock } from "node:test";
 import type { RpcChannel, RpcServer } from "@rhea/common";
@@ -40,6 +45,14 @@ describe("uploads to a gRPC server", () => {
     cleanups.push(() => channel.close());
     return channel;
   }
+
+  it("can be retried if their stream is reset", async () => {
+    const resetting = createHttp2Server().on("stream", (stream) => stream.close(constants.NGHTTP2_CANCEL));
+    cleanups.push(() => resetting.close());
+    await once(resetting.listen(0, "127.0.0.1"), "listening");
+    const channel = channelTo((resetting.address() as AddressInfo).port);
+    await assert.rejects(put(channel, MIB), { code: "UNAVAILABLE", retryable: true, message: /stream was reset/ });
+  });
 
   it("have 2 MB in flight, with nothing from the server in between @slow", async () => {
     const upstream = connect(port, "127.0.0.1").on("error", () => undefined);

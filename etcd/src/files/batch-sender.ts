@@ -7,7 +7,8 @@ import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { quoteKey } from "../state/load-checks.js";
 
-const BATCH_BYTES = 1 << 20;
+/** With more in flight, a store's copies outlive its minor collections, and each full one marks the whole index. */
+const BATCH_BYTES = 512 << 10;
 const MAX_IN_FLIGHT = 4;
 /**
  * Holds the largest value, and must fit in one Manage request, which allows 512 KiB more. It is independent of the

@@ -6,6 +6,7 @@
  * paused streams. Their backlog is therefore measured, and closes the window again.
  */
 import type { Http2Session, Http2Stream } from "node:http2";
+import { TransientSet } from "@rhea/common";
 import { ALL_BYTES, OWNER_BYTES, TICK_MS } from "./call-flow.js";
 
 /** HTTP/2's initial window, which needs no budget. */
@@ -106,7 +107,7 @@ export class ReceiveWindows {
 class ReceiveWindow {
   state: "unauthenticated" | "adaptive" | "fixed" = "unauthenticated";
   readonly #session: Http2Session;
-  readonly #streams = new Set<Http2Stream>();
+  readonly #streams = new TransientSet<Http2Stream>();
   #isPollScheduled = false;
   #budgets: readonly Budget[] = [];
   #onOverrun: (() => void) | undefined;

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { createClient, type RheaClient } from "@rhea/client";
 import type { ClusterSettings } from "@rhea/pd";
 import { ReadKind } from "@rhea/proto";
+import { finishCall } from "./merges/merge-context.js";
 import { ADMIN_FAULTS } from "./world/admin-faults.js";
 import { processEnvironment } from "./world/process-environment.js";
 import { restartAll } from "./world/sim-cluster.js";
@@ -26,16 +27,8 @@ async function inSimulation(
   task: (sim: Simulation) => Promise<void>,
 ): Promise<void> {
   const cluster = await startSmallCluster(createSimContext(1), { ...options, raft: RAFT, limitMs: 15_000 });
-  const { queue, pd } = cluster;
-  const env = processEnvironment(cluster, "c");
-  const client = createClient({ pd }, env);
-  const finish = async <T>(call: Promise<T>): Promise<T> => {
-    const state = { isOver: false };
-    const end = () => (state.isOver = true);
-    call.then(end, end);
-    while (!state.isOver) await queue.runUntil(queue.nowMs + 10);
-    return call;
-  };
+  const client = createClient({ pd: cluster.pd }, processEnvironment(cluster, "c"));
+  const finish = <T>(call: Promise<T>) => finishCall(cluster, 60_000, call);
   await task({ ...cluster, client, finish });
   const { failure } = await cluster.end({ operations: 0, completed: 0, close: () => client.close() });
   assert.equal(failure, undefined);

@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
-import type { RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
-import { createUntil } from "../world/progress.js";
-import { Invariants } from "./invariants.js";
 import { CLUSTER } from "./names.js";
-import { OperatorDeployment } from "./operator-deployment.js";
 import { differences } from "./settled.js";
 import { ClusterSimulation } from "./simulation.js";
+import { deployOperator } from "./testing/quiet-cluster.js";
 import { randomSpec } from "./user.js";
 
 const SCALE_IN_DELAY_MS = 90_000;
@@ -17,15 +14,8 @@ async function readyCluster() {
   sim.misplacedRatio = 0;
   for (const i of [0, 1, 2]) sim.machines.add(`node-${i}`, `zone-${i}`);
   sim.spec = { ...randomSpec(sim, 0, 0), pd: { replicas: 1 }, stores: { replicas: 3 } };
-  const deployment = new OperatorDeployment(sim, new Invariants(sim));
-  const pass = createUntil(sim.queue, sim.violations);
+  const { deployment, status, until, wait } = deployOperator(sim);
   const object = () => sim.server.find(RESOURCES.rheaClusters, CLUSTER);
-  const status = () => (object()?.status ?? {}) as RheaClusterStatus;
-  const until = async (holds: () => boolean) => {
-    await pass(480_000, String(holds), () => (holds() ? "" : JSON.stringify(status())));
-    assert.ifError(sim.violations[0]);
-  };
-  const wait = (ms: number, endMs = sim.queue.nowMs + ms) => until(() => sim.queue.nowMs >= endMs);
   const settle = (stores: number) => until(() => status().replicas === stores && differences(sim).length === 0);
   const setTarget = (targetRegionsPerStore: number) => {
     const delays = { cooldownSeconds: 5, scaleInDelaySeconds: SCALE_IN_DELAY_MS / 1000 };

@@ -34,7 +34,7 @@ export interface CampaignPart {
 }
 
 /** The kinds of simulations, and what they report. */
-interface Reports {
+export interface Reports {
   readonly raft: RaftSimulationReport;
   readonly store: SimulationReport;
   readonly cluster: SimulationReport;
@@ -154,11 +154,4 @@ export function runTestWith(mutant: TestedMutant): Promise<string> {
       resolve(out + err),
     );
   });
-}
-
-/** How long `act` takes, in seconds. */
-export async function secondsOf(act: () => Promise<void>): Promise<number> {
-  const startedMs = performance.now();
-  await act();
-  return (performance.now() - startedMs) / 1000;
 }

@@ -7,7 +7,7 @@ import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { answerOf, encodeRequest, pathOf, type Answer, type Name, type Request } from "@rhea/etcd/testing";
 import { DEFAULT_KEYSPACE as NAME } from "@rhea/proto";
-import { waitFor } from "../merges/merge-context.js";
+import { waitFor, finishCall } from "../merges/merge-context.js";
 import { createSimContext } from "../world/context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
@@ -246,11 +246,7 @@ async function runSequence(seed: number): Promise<void> {
     model.isOver = true;
   };
   const running = model.start().then(() => Promise.all([model.poll(), runSteps()]));
-  let hasEnded = false;
-  const end = () => (hasEnded = model.isOver = true);
-  running.then(end, end);
-  assert.ok(await waitFor(cluster, 300_000, () => hasEnded), cluster.violations.join());
-  await running;
+  await finishCall(cluster, 300_000, running).finally(() => (model.isOver = true));
   assert.deepEqual(cluster.violations, []);
 }
 

@@ -13,6 +13,19 @@ import { randomSpec } from "../user.js";
 export type Stores = Partial<RheaClusterSpec["stores"]>;
 const CLAIMS = RESOURCES.persistentVolumeClaims;
 
+/** Starts the operator. The waits throw the first violation. */
+export function deployOperator(sim: ClusterSimulation) {
+  const deployment = new OperatorDeployment(sim, new Invariants(sim));
+  const pass = createUntil(sim.queue, sim.violations);
+  const status = () => (sim.server.find(RESOURCES.rheaClusters, CLUSTER)?.status ?? {}) as RheaClusterStatus;
+  const until = async (holds: () => boolean) => {
+    await pass(480_000, String(holds), () => (holds() ? "" : JSON.stringify(status())));
+    assert.ifError(sim.violations[0]);
+  };
+  const wait = (ms: number, endMs = sim.queue.nowMs + ms) => until(() => sim.queue.nowMs >= endMs);
+  return { deployment, status, until, wait };
+}
+
 /** A cluster without faults or clients, which names no image. */
 export function createCluster(stores: Stores = {}, seed = 1) {
   const sim = new ClusterSimulation(seed);
@@ -21,19 +34,11 @@ export function createCluster(stores: Stores = {}, seed = 1) {
   const { image: _image, ...drawn } = randomSpec(sim, 0, 0);
   const failover = { deadAfterSeconds: 20 };
   sim.spec = { ...drawn, failover, pd: { replicas: 1 }, stores: { replicas: 3, ...stores } };
-  const deployment = new OperatorDeployment(sim, new Invariants(sim));
-  const pass = createUntil(sim.queue, sim.violations);
-  const status = () => (sim.server.find(RESOURCES.rheaClusters, CLUSTER)?.status ?? {}) as RheaClusterStatus;
-  const blocked = () => JSON.stringify(status().blocked ?? []);
-  const until = async (holds: () => boolean) => {
-    await pass(480_000, String(holds), () => (holds() ? "" : blocked()));
-    assert.ifError(sim.violations[0]);
-  };
-  const wait = (ms: number, endMs = sim.queue.nowMs + ms) => until(() => sim.queue.nowMs >= endMs);
+  const { deployment, status, until, wait } = deployOperator(sim);
   return {
     sim,
     status,
-    blocked,
+    blocked: () => JSON.stringify(status().blocked ?? []),
     until,
     wait,
     settle: () => wait(3_000).then(() => until(() => differences(sim).length === 0)),

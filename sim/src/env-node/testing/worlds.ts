@@ -1,5 +1,6 @@
 /** The tests that every kind of feature simulation has. `WORLD=n` replaces them with a replay of that seed. */
 import assert from "node:assert/strict";
+import type { Outcome } from "../../world/context.js";
 import type { SimulationReport } from "../../world/store-simulation.js";
 import { CAMPAIGN_TIMEOUT_MS } from "../campaign-process.js";
 
@@ -15,12 +16,27 @@ interface Campaign {
   readonly minCompleted?: number;
 }
 
-export function itReplays(run: Run, seed: number): void {
-  it(`world ${seed} replays exactly`, async () => {
-    const report = await run(seed);
-    assert.equal(report.failure, undefined);
-    assert.deepEqual(await run(seed), report, "the world depends on something that is not its seed");
-  }).timeout(CAMPAIGN_TIMEOUT_MS);
+/** Runs a seed twice. It must hold, and give the same report. */
+export async function assertReplays<Report extends Outcome>(run: (seed: number) => Promise<Report>, seed: number) {
+  const report = await run(seed);
+  if (process.env["WORLD"] !== undefined) console.log(report);
+  assert.deepEqual(await run(seed), report, `world ${seed} depends on something that is not its seed`);
+  assert.equal(report.failure, undefined);
+  return report;
+}
+
+export function itReplays(run: (seed: number) => Promise<Outcome>, seed: number): void {
+  it(`world ${seed} replays exactly`, () => assertReplays(run, seed)).timeout(CAMPAIGN_TIMEOUT_MS);
+}
+
+/** Some world must have counted each of `names`. Returns the sums of all counts. */
+export function assertCounted(worlds: readonly SimulationReport["faults"][], names: readonly string[]) {
+  const totals: Record<string, number> = {};
+  for (const counts of worlds)
+    for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
+  const missing = names.filter((name) => !(name in totals));
+  assert.deepEqual(missing, [], "these never happened");
+  return totals;
 }
 
 /** `sample`: for a costly campaign, the seeds of a further test without the title's tag. */

@@ -6,7 +6,7 @@
  * All kinds share one version counter. Each change increments it and produces one watch event, while a write that
  * changes nothing does neither. Stored objects are frozen and replaced as a whole, so callers can share them.
  */
-import { RESOURCES, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
+import { RESOURCES, keyOf, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
 import { validateUpdate, withDefaults } from "./defaults.js";
 import {
   addOwned,
@@ -22,7 +22,6 @@ import { asFields, copy, freeze, isSame, mergePatch, type Fields, type StoredObj
 import {
   graceOf,
   identityOf,
-  keyOf,
   managerKey,
   notFound,
   ownable,

@@ -41,11 +41,6 @@ export function identityOf({ group, version, kind }: AnyResource): { apiVersion:
   return { apiVersion: group === "" ? version : `${group}/${version}`, kind };
 }
 
-export function keyOf({ metadata }: KubeObject): ObjectKey {
-  const { name = "", namespace } = metadata ?? {};
-  return namespace === undefined ? { name } : { name, namespace };
-}
-
 /** Writes the place of an object: `namespace/name`. */
 export function pathOf({ name, namespace }: ObjectKey): string {
   return namespace === undefined || namespace === "" ? name : `${namespace}/${name}`;

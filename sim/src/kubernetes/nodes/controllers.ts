@@ -2,10 +2,10 @@
  * Simulates kube-scheduler, PVC protection and garbage collection. Each reconcile checks all objects, soon after a
  * change.
  */
-import { RESOURCES, type PersistentVolumeClaim, type Pod } from "@rhea/operator/kube";
+import { RESOURCES, keyOf, type PersistentVolumeClaim, type Pod } from "@rhea/operator/kube";
 import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
-import { keyOf, type AnyResource } from "../api-server/requests.js";
+import type { AnyResource } from "../api-server/requests.js";
 import { timestampOf } from "../timestamp.js";
 import type { Machines } from "./machines.js";
 import { bestNodes, matchesNodeAffinity } from "./scheduling.js";

@@ -3,10 +3,9 @@
  * period. Its pods are then marked for deletion as their tolerations expire, and stay until the node returns or is
  * removed. Processes are not affected here, so the caller must also tell `Kubelets`.
  */
-import { RESOURCES, type Pod } from "@rhea/operator/kube";
+import { RESOURCES, keyOf, type Pod } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
-import { keyOf } from "../api-server/requests.js";
 import { timestampOf } from "../timestamp.js";
 import type { PodNetwork } from "./pod-network.js";
 

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { describeKvEngine } from "../testing/engine-suite.js";
 import type { KvEngine } from "../kv/engine.js";
+import { writeRows } from "../testing/kv-rows.js";
 import { openLevelKv } from "./leveldb-engine.js";
 
 describeKvEngine("leveldb", (directory) => openLevelKv({ directory }));
@@ -31,11 +32,7 @@ describe("leveldb engine", () => {
 
   it("counts level 0 a few times for each write buffer, and reports little headroom once it fills", async () => {
     const engine = await openLevelKv({ directory: inFolder(), writeBufferBytes: 1 << 20 });
-    const write = (bytes: number) => {
-      const batch = engine.batch();
-      batch.put("k", Buffer.alloc(bytes));
-      return engine.write(batch);
-    };
+    const write = (bytes: number) => writeRows(engine, { k: Buffer.alloc(bytes) });
     const { mock: counts } = mock.method(ClassicLevel.prototype, "getProperty");
     try {
       for (let i = 0; i < 10; i++) await write(100);
@@ -78,16 +75,8 @@ describe("leveldb engine", () => {
 
   describe("with rows that were read", () => {
     let engine: KvEngine;
-    const read = (key = "a") => engine.get(key)?.toString();
-
-    function write(rows: Record<string, string | undefined>): Promise<void> {
-      const batch = engine.batch();
-      for (const [key, value] of Object.entries(rows)) {
-        if (value === undefined) batch.delete(key);
-        else batch.put(key, Buffer.from(value));
-      }
-      return engine.write(batch);
-    }
+    const read = (key = "a") => engine.get(key)?.toString("latin1");
+    const write = (rows: Record<string, string | undefined>) => writeRows(engine, rows);
 
     beforeEach(async () => {
       engine = await openLevelKv({ directory: inFolder() });

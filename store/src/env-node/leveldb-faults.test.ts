@@ -8,6 +8,7 @@ import { mock } from "node:test";
 import { nodeDisk } from "@rhea/common/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { inSlices, type KvEngine, type KvEntry } from "../kv/engine.js";
+import { writeRows } from "../testing/kv-rows.js";
 import { openLevelKv, type LevelKvOptions } from "./leveldb-engine.js";
 import { newestFile } from "./leveldb/files.js";
 import { SPILL_DIRECTORY } from "./leveldb/spill.js";
@@ -37,12 +38,7 @@ describe("leveldb engine under faults", () => {
     (engine = await openLevelKv({ directory: inFolder("kv"), cacheBytes: 0, ...options }));
   const names = () => readdirSync(inFolder("kv"));
   const pathOf = (pattern: RegExp) => join(inFolder("kv"), names().find((name) => pattern.test(name)) ?? "");
-
-  function put(key: string, value: Uint8Array): Promise<void> {
-    const batch = engine.batch();
-    batch.put(key, value);
-    return engine.write(batch);
-  }
+  const put = (key: string, value: Uint8Array) => writeRows(engine, { [key]: value });
 
   onLinux("fails every write after a failed append, which LevelDB would then lose (needs prlimit)", async () => {
     await open();

@@ -4,6 +4,7 @@ import { rejection } from "@rhea/testkit";
 import { FEATURE_LEVEL_KEY, applyStateKey, pendingClearKey, regionKey, batchMarkerKey } from "../format/keys.js";
 import { encodeRegionRecord, withChecksum, encodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvEntry } from "../kv/engine.js";
+import { writeRows } from "../testing/kv-rows.js";
 import {
   REGION,
   bytes,
@@ -25,12 +26,7 @@ async function stopped({ env, kv, engine }: Subject) {
   await settled(env, engine.close());
   const rows: KvEntry[] = [];
   for await (const slice of inSlices(kv.iterate({ start: "", end: "" }), 100)) rows.push(...slice);
-  const set = (key: string, value: Buffer | undefined) => {
-    const batch = kv.batch();
-    if (value === undefined) batch.delete(key);
-    else batch.put(key, value);
-    return settled(env, kv.write(batch));
-  };
+  const set = (key: string, value: Buffer | undefined) => settled(env, writeRows(kv, { [key]: value }));
   const flip = (key: string, at = -1) => {
     const value = Buffer.from(kv.get(key) ?? assert.fail(`no row ${key}`));
     const offset = at < 0 ? value.length + at : at;

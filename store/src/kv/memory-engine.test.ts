@@ -4,6 +4,7 @@ import { nodeDisk } from "@rhea/common/env-node";
 import { RheaError } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
 import { describeKvEngine } from "../testing/engine-suite.js";
+import { writeRows } from "../testing/kv-rows.js";
 import { openMemoryKv } from "./memory-engine.js";
 
 describeKvEngine("memory", (directory) => openMemoryKv({ disk: nodeDisk, directory, rewriteBytes: 4_096 }));
@@ -14,9 +15,7 @@ describe("memory engine's journal", () => {
   const open = () => openMemoryKv({ disk: nodeDisk, directory: inFolder() });
   const put = async (key: string): Promise<void> => {
     const engine = await open();
-    const batch = engine.batch();
-    batch.put(key, Buffer.from(key));
-    await engine.write(batch);
+    await writeRows(engine, { [key]: key });
     await engine.close();
   };
 

@@ -23,6 +23,23 @@ const longRegion = (regionId: number) => {
   return { regionId, peerId: regionId, isLeader: true, term: 6, descriptor };
 };
 
+const lost = () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test"));
+
+/** A client whose PD has lost its records, and takes heartbeats on `stream`. */
+function clientWith(stream: object, parts: Record<"env" | "engine" | "measure", object>): PdClient {
+  return new PdClient({
+    ...parts,
+    clusterId: 1,
+    store: { storeId: 1 },
+    dataDirectory: "data",
+    addresses: { all: () => [], updateUnverified: () => [] },
+    learners: {},
+    timestamps: { endMs: 0, update: () => undefined },
+    pd: { call: lost, heartbeats: () => stream, close: () => undefined },
+    onRefused: () => undefined,
+  } as unknown as PdClientOptions);
+}
+
 describe("PdClient", () => {
   it("tells PD of any number of regions in messages that PD can take, the first of which begins the round @slow", async () => {
     const env = createVirtualEnv();
@@ -47,25 +64,8 @@ describe("PdClient", () => {
       assert.ok(bytes.length < 16 * 1024 ** 2, `${bytes.length} bytes`);
       return sent.push(StoreToPd.decode(bytes)) > 0;
     };
-    const lost = () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test"));
-    const options = {
-      env,
-      engine,
-      clusterId: 1,
-      store: { storeId: 1 },
-      addresses: { all: () => [] },
-      learners: {},
-      timestamps: { endMs: 0, update: () => undefined },
-      dataDirectory: "data",
-      pd: {
-        call: lost,
-        heartbeats: () => ({ send, listen: () => undefined, close: () => undefined }),
-        close: () => undefined,
-      },
-      measure: () => lost(),
-      onRefused: () => undefined,
-    };
-    const client = new PdClient(options as unknown as PdClientOptions);
+    const stream = { send, listen: () => undefined, close: () => undefined };
+    const client = clientWith(stream, { env, engine, measure: lost });
     void client.start();
     await env.time.settle();
     client.close();
@@ -102,23 +102,7 @@ describe("PdClient", () => {
       listen: ({ onMessage }: { onMessage: typeof updateUnverified }) => (updateUnverified = onMessage),
       close: () => undefined,
     };
-    const options = {
-      env,
-      engine,
-      clusterId: 1,
-      store: { storeId: 1 },
-      dataDirectory: "data",
-      addresses: { all: () => [], updateUnverified: () => [] },
-      learners: {},
-      timestamps: { endMs: 0, update: () => undefined },
-      pd: {
-        call: () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test")),
-        heartbeats: () => stream,
-        close: () => undefined,
-      },
-      measure: async () => ({ peers: { count: engine.peerCount } }),
-    };
-    const client = new PdClient({ ...options, onRefused: () => undefined } as unknown as PdClientOptions);
+    const client = clientWith(stream, { env, engine, measure: async () => ({ peers: { count: engine.peerCount } }) });
     void client.start();
     await env.time.settle();
     assert.deepEqual(said, [1]);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { folderPerTest } from "@rhea/testkit";
 import { inSlices, type KvEngine, type KvEntry, type KvIterator, type KvRange } from "../kv/engine.js";
+import { writeRows } from "./kv-rows.js";
 
 /** Declares the tests. `open` opens the engine in a directory, also again after a close. */
 export function describeKvEngine(name: string, open: (directory: string) => Promise<KvEngine>): void {
@@ -12,11 +13,7 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
     afterEach(() => engine.close());
     const inFolder = folderPerTest();
 
-    const put = async (entries: Record<string, string>): Promise<void> => {
-      const batch = engine.batch();
-      for (const [key, value] of Object.entries(entries)) batch.put(key, Buffer.from(value, "latin1"));
-      await engine.write(batch);
-    };
+    const put = (rows: Parameters<typeof writeRows>[1]) => writeRows(engine, rows);
 
     it("reads back what a batch wrote and nothing else", async () => {
       await put({ a: "1", b: "" });
@@ -74,11 +71,7 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
     it("scans the state of the moment the scan was begun", async () => {
       await put({ a: "1", b: "1" });
       const iterator = engine.iterate({ start: "", end: "" });
-      const batch = engine.batch();
-      batch.put("a", Buffer.from("2"));
-      batch.delete("b");
-      batch.put("c", Buffer.from("2"));
-      await engine.write(batch);
+      await put({ a: "2", b: undefined, c: "2" });
       assert.deepEqual(await rowsOf(iterator), ["a=1", "b=1"]);
     });
 
@@ -118,9 +111,7 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
 
     it("keeps large values whole", async () => {
       const value = Buffer.alloc(6 << 20, 7);
-      const batch = engine.batch();
-      batch.put("large", value);
-      await engine.write(batch);
+      await put({ large: value });
       await engine.close();
       engine = await open(inFolder());
       assert.ok(engine.get("large")?.equals(value));

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { CommandKind } from "@rhea/proto";
 import { encodeEnvelope } from "../format/value-envelope.js";
 import { TestCluster } from "../env-node/testing/test-cluster.js";
+import { writeRows } from "../testing/kv-rows.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
@@ -25,9 +26,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     const plant = async (storeId: number, key: string, value: Buffer) => {
       const kv = cluster.kv(storeId);
       await cluster.until(`${key} is in the engine`, () => kv.get(key));
-      const batch = kv.batch();
-      batch.put(key, value);
-      await kv.write(batch);
+      await writeRows(kv, { [key]: value });
     };
     const storeOfLeader = async (): Promise<number> => (await cluster.leader(2)).leader?.storeId ?? 0;
 

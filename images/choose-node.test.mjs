@@ -1,20 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { chooseNode } from "./choose-node.mjs";
 import { PINNED_VERSION } from "./pinned-node.mjs";
 
 describe("the image's Node", () => {
-  let folder = "";
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-node-"));
-  });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+  const inFolder = folderPerTest();
 
   function script(/** @type {string} */ name, /** @type {string} */ code) {
-    writeFileSync(join(folder, name), `#!/bin/sh\nPATH='${process.env.PATH}'\n${code}\n`, { mode: 0o755 });
-    return join(folder, name);
+    writeFileSync(inFolder(name), `#!/bin/sh\nPATH='${process.env.PATH}'\n${code}\n`, { mode: 0o755 });
+    return inFolder(name);
   }
   const fakeNode = (/** @type {string} */ version, config = {}) =>
     script("node", `echo '${JSON.stringify({ path: "/real/node", version, config })}'`);
@@ -22,7 +17,7 @@ describe("the image's Node", () => {
   /** @param {string} [named] */
   function choose(named, day = "2026-01-01") {
     let warnings = "";
-    const env = { PATH: folder, XDG_CACHE_HOME: folder };
+    const env = { PATH: inFolder(), XDG_CACHE_HOME: inFolder() };
     const node = chooseNode(named, { env, now: new Date(day), warn: (line) => (warnings += `${line}\n`) });
     return { ...node, warnings };
   }
@@ -34,7 +29,7 @@ describe("the image's Node", () => {
   });
 
   it("is refused if it is missing, is not Node, or is too old", () => {
-    assert.throws(() => choose(join(folder, "absent")), /absent does not run as Node \(.*ENOENT/);
+    assert.throws(() => choose(inFolder("absent")), /absent does not run as Node \(.*ENOENT/);
     assert.throws(() => choose(script("other", "echo bad flag >&2; exit 2")), /does not run as Node \(bad flag\)/);
     assert.throws(() => choose(fakeNode("18.20.4")), /Node 18\.20\.4, which is too old/);
   });
@@ -70,7 +65,7 @@ describe("the image's Node", () => {
     it("is not cached after a failed download", () => {
       script("micromamba", 'for prefix; do :; done; mkdir -p "$prefix"; echo no network >&2; exit 1');
       assert.match(choose().warnings, /micromamba failed: no network/);
-      assert.deepEqual(readdirSync(join(folder, "rhea-node")), []);
+      assert.deepEqual(readdirSync(inFolder("rhea-node")), []);
     });
   });
 });

@@ -1,19 +1,8 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import {
-  existsSync,
-  mkdtempSync,
-  readFileSync,
-  readdirSync,
-  readlinkSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync, readFileSync, readdirSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { writeArchive } from "./archive.mjs";
 import { neededPackages } from "./packages.mjs";
 import { billOfMaterials } from "./sbom.mjs";
@@ -25,17 +14,12 @@ const file = (/** @type {string} */ text, mode = 0o644) =>
   /** @type {Entry} */ ({ type: "file", mode, data: Buffer.from(text) });
 
 describe("tar writer", () => {
-  /** @type {string} */
-  let folder;
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-tar-"));
-  });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+  const inFolder = folderPerTest();
 
   /** @param {Map<string, Entry>} entries */
   const unpack = async (entries) => {
-    writeFileSync(join(folder, "archive.tar"), Buffer.concat((await tar(entries)).chunks));
-    const { status, stderr } = spawnSync("tar", ["-xf", "archive.tar"], { cwd: folder, encoding: "utf8" });
+    writeFileSync(inFolder("archive.tar"), Buffer.concat((await tar(entries)).chunks));
+    const { status, stderr } = spawnSync("tar", ["-xf", "archive.tar"], { cwd: inFolder(), encoding: "utf8" });
     assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
   };
 
@@ -47,11 +31,11 @@ describe("tar writer", () => {
         ["empty", file("")],
       ]),
     );
-    assert.equal(readFileSync(join(folder, "a/link"), "utf8"), "x".repeat(1000));
-    assert.equal(readlinkSync(join(folder, "a/link")), "b/program");
-    assert.equal(statSync(join(folder, "a/b/program")).mode & 0o777, 0o755);
-    assert.equal(statSync(join(folder, "empty")).size, 0);
-    for (const name of ["a/b", "empty"]) assert.equal(statSync(join(folder, name)).mtimeMs, 0);
+    assert.equal(readFileSync(inFolder("a/link"), "utf8"), "x".repeat(1000));
+    assert.equal(readlinkSync(inFolder("a/link")), "b/program");
+    assert.equal(statSync(inFolder("a/b/program")).mode & 0o777, 0o755);
+    assert.equal(statSync(inFolder("empty")).size, 0);
+    for (const name of ["a/b", "empty"]) assert.equal(statSync(inFolder(name)).mtimeMs, 0);
   });
 
   it("writes names of any length", async () => {
@@ -60,7 +44,7 @@ describe("tar writer", () => {
       `${"d".repeat(40)}/${"e".repeat(40)}/${"n".repeat(length)}`,
     ]);
     await unpack(new Map(names.map((name) => [name, file(name)])));
-    for (const name of names) assert.equal(readFileSync(join(folder, name), "utf8"), name);
+    for (const name of names) assert.equal(readFileSync(inFolder(name), "utf8"), name);
   });
 
   it("gives equal bytes for equal files, in whatever order they come", async () => {
@@ -74,51 +58,43 @@ describe("tar writer", () => {
 });
 
 describe("image archive", () => {
+  const inFolder = folderPerTest();
+
   it("names its file and leaves nothing behind on a full disk (needs /dev/full)", async function () {
     if (!existsSync("/dev/full")) this.skip();
-    const folder = mkdtempSync(join(tmpdir(), "rhea-archive-"));
-    try {
-      const out = join(folder, "a.tar");
-      symlinkSync("/dev/full", `${out}.part`);
-      const written = writeArchive({ created: "", config: {}, layers: [] }, { out, name: "rhea:1", format: "oci" });
-      await assert.rejects(written, /cannot write .*a\.tar \(ENOSPC/);
-      assert.deepEqual(readdirSync(folder), []);
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const out = inFolder("a.tar");
+    symlinkSync("/dev/full", `${out}.part`);
+    const written = writeArchive({ created: "", config: {}, layers: [] }, { out, name: "rhea:1", format: "oci" });
+    await assert.rejects(written, /cannot write .*a\.tar \(ENOSPC/);
+    assert.deepEqual(readdirSync(inFolder()), []);
   });
 
   it("names its blobs by their content and is the same every time", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "rhea-archive-"));
-    try {
-      const image = {
-        created: "2020-01-01T00:00:00.000Z",
-        config: { User: "65532" },
-        layers: [{ comment: "one", entries: new Map([["etc/x", file("x")]]) }],
-      };
-      const write = (/** @type {string} */ out) =>
-        writeArchive(image, { out: join(folder, out), name: "rhea:1", format: "docker" });
-      assert.deepEqual(await write("one.tar"), await write("two.tar"));
-      assert.deepEqual(readFileSync(join(folder, "one.tar")), readFileSync(join(folder, "two.tar")));
-      assert.equal(spawnSync("tar", ["-xf", "one.tar"], { cwd: folder }).status, 0);
-      const [manifest] = JSON.parse(readFileSync(join(folder, "manifest.json"), "utf8"));
-      assert.deepEqual(manifest.RepoTags, ["rhea:1"]);
-      const config = JSON.parse(readFileSync(join(folder, manifest.Config), "utf8"));
-      assert.deepEqual(
-        config.rootfs.diff_ids,
-        manifest.Layers.map((/** @type {string} */ path) => path.replace("blobs/sha256/", "sha256:")),
-      );
-      for (const path of [manifest.Config, ...manifest.Layers]) {
-        const digest = createHash("sha256")
-          .update(readFileSync(join(folder, path)))
-          .digest("hex");
-        assert.equal(path, `blobs/sha256/${digest}`);
-      }
-      const [entry] = JSON.parse(readFileSync(join(folder, "index.json"), "utf8")).manifests;
-      assert.equal(entry.annotations["io.containerd.image.name"], "docker.io/library/rhea:1");
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
+    const image = {
+      created: "2020-01-01T00:00:00.000Z",
+      config: { User: "65532" },
+      layers: [{ comment: "one", entries: new Map([["etc/x", file("x")]]) }],
+    };
+    const write = (/** @type {string} */ out) =>
+      writeArchive(image, { out: inFolder(out), name: "rhea:1", format: "docker" });
+    assert.deepEqual(await write("one.tar"), await write("two.tar"));
+    assert.deepEqual(readFileSync(inFolder("one.tar")), readFileSync(inFolder("two.tar")));
+    assert.equal(spawnSync("tar", ["-xf", "one.tar"], { cwd: inFolder() }).status, 0);
+    const [manifest] = JSON.parse(readFileSync(inFolder("manifest.json"), "utf8"));
+    assert.deepEqual(manifest.RepoTags, ["rhea:1"]);
+    const config = JSON.parse(readFileSync(inFolder(manifest.Config), "utf8"));
+    assert.deepEqual(
+      config.rootfs.diff_ids,
+      manifest.Layers.map((/** @type {string} */ path) => path.replace("blobs/sha256/", "sha256:")),
+    );
+    for (const path of [manifest.Config, ...manifest.Layers]) {
+      const digest = createHash("sha256")
+        .update(readFileSync(inFolder(path)))
+        .digest("hex");
+      assert.equal(path, `blobs/sha256/${digest}`);
     }
+    const [entry] = JSON.parse(readFileSync(inFolder("index.json"), "utf8")).manifests;
+    assert.equal(entry.annotations["io.containerd.image.name"], "docker.io/library/rhea:1");
   });
 });
 

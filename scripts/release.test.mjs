@@ -1,10 +1,10 @@
 // What a release refuses. e2e/release.test.ts makes a whole one.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
+import { folderPerTest } from "@rhea/testkit";
 import { chartArchive, plainManifest } from "./release/chart.mjs";
 import { commonVersion, declaredVersions, writeVersion } from "./release/versions.mjs";
 import { ROOT } from "./setup.mjs";
@@ -27,21 +27,19 @@ describe("release versions", () => {
 });
 
 describe("a new version", () => {
-  let root = "";
-  const read = (/** @type {string} */ file) => readFileSync(join(root, file), "utf8");
+  const inFolder = folderPerTest();
+  const read = (/** @type {string} */ file) => readFileSync(inFolder(file), "utf8");
   const edit = (/** @type {string} */ file, /** @type {RegExp} */ old, /** @type {string} */ text) =>
-    writeFileSync(join(root, file), read(file).replace(old, text));
+    writeFileSync(inFolder(file), read(file).replace(old, text));
 
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "rhea-version-"));
     for (const file of new Set(declaredVersions(ROOT).map(({ place }) => place.replace(/ .*/, ""))))
-      cpSync(join(ROOT, file), join(root, file));
+      cpSync(join(ROOT, file), inFolder(file));
   });
-  afterEach(() => rmSync(root, { recursive: true, force: true }));
 
   it("is written everywhere but in the generated manifest and the changelog", () => {
-    writeVersion(root, "99.0.0-rc.1");
-    const behind = declaredVersions(root).filter(({ version }) => version !== "99.0.0-rc.1");
+    writeVersion(inFolder(), "99.0.0-rc.1");
+    const behind = declaredVersions(inFolder()).filter(({ version }) => version !== "99.0.0-rc.1");
     assert.deepEqual(
       behind.map(({ place }) => place),
       ["charts/rhea-operator.yaml", "CHANGELOG.md (its first section)"],
@@ -50,7 +48,7 @@ describe("a new version", () => {
 
   it("changes all of our packages in the lock file, and no others", () => {
     const before = JSON.parse(read("package-lock.json")).packages;
-    writeVersion(root, "99.0.0");
+    writeVersion(inFolder(), "99.0.0");
     for (const [path, entry] of Object.entries(JSON.parse(read("package-lock.json")).packages)) {
       if (path.includes("node_modules/")) assert.deepEqual(entry, before[path]);
       else assert.equal(entry.version, "99.0.0", path);
@@ -67,7 +65,7 @@ describe("a new version", () => {
   for (const [what, file, old, text] of omissions) {
     it(`is refused if it misses ${what}`, () => {
       edit(file, old, text);
-      assert.throws(() => commonVersion(declaredVersions(root)), new RegExp(`but\n  ${file}.* has 0\\.0\\.1$`));
+      assert.throws(() => commonVersion(declaredVersions(inFolder())), new RegExp(`but\n  ${file}.* has 0\\.0\\.1$`));
     });
   }
 });
@@ -88,6 +86,8 @@ describe("a release's image repository", () => {
 });
 
 describe("release arguments", () => {
+  const inFolder = folderPerTest();
+
   /** @type {[string[], RegExp][]} */
   const cases = [
     [["a", "b"], /exactly one folder/],
@@ -99,20 +99,15 @@ describe("release arguments", () => {
   ];
   for (const [args, message] of cases) {
     it(`refuses \`${args.join(" ")}\` and writes nothing`, () => {
-      const folder = mkdtempSync(join(tmpdir(), "rhea-release-"));
-      try {
-        writeFileSync(join(folder, "mine"), "");
-        const { status, stderr } = spawnSync(process.execPath, [join(ROOT, "scripts/release.mjs"), ...args], {
-          // With a file as its cache directory, the pinned Node cannot be installed.
-          env: { ...process.env, INIT_CWD: folder, XDG_CACHE_HOME: join(folder, "mine") },
-          encoding: "utf8",
-        });
-        assert.match(stderr, message);
-        assert.equal(status, 1);
-        assert.deepEqual(readdirSync(folder), ["mine"]);
-      } finally {
-        rmSync(folder, { recursive: true, force: true });
-      }
+      writeFileSync(inFolder("mine"), "");
+      const { status, stderr } = spawnSync(process.execPath, [join(ROOT, "scripts/release.mjs"), ...args], {
+        // With a file as its cache directory, the pinned Node cannot be installed.
+        env: { ...process.env, INIT_CWD: inFolder(), XDG_CACHE_HOME: inFolder("mine") },
+        encoding: "utf8",
+      });
+      assert.match(stderr, message);
+      assert.equal(status, 1);
+      assert.deepEqual(readdirSync(inFolder()), ["mine"]);
     });
   }
 });

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import {
   RheaError,
   SAME_ROLE,
@@ -12,7 +10,7 @@ import {
   type Net,
   type PortsConfig,
 } from "@rhea/common";
-import { textMethod } from "./testing/text-method.js";
+import { textMethod, folderPerSuite } from "@rhea/testkit";
 import { grpcNet } from "./grpc/grpc-net.js";
 import { memberNet } from "./member-net.js";
 
@@ -20,16 +18,14 @@ const Vote = { ...textMethod("Vote", "unary"), callers: [SAME_ROLE], isForPeers:
 const CONFIG = { name: "a", address: "127.0.0.1:0", advertiseAddress: undefined };
 
 describe("a member without TLS", () => {
-  let folder: string;
+  const inFolder = folderPerSuite();
   let ports: MemberPorts | undefined;
-  before(() => (folder = mkdtempSync(join(tmpdir(), "rhea-key-"))));
   afterEach(() => ports?.close(0));
-  after(() => rmSync(folder, { recursive: true }));
 
   const netOf = (config: Partial<PortsConfig>, role: "store" | "pd" = "store") =>
     memberNet({ ...CONFIG, ...config }, role, silentLogger).net;
   const key = (text: string) => {
-    const clusterKeyFile = join(folder, text);
+    const clusterKeyFile = inFolder(text);
     writeFileSync(clusterKeyFile, text.repeat(8));
     return { clusterKeyFile };
   };

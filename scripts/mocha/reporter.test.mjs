@@ -1,17 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { runCommand } from "../run-command.mjs";
 
 describe("the reporter", function () {
   this.timeout(60_000);
-  const scratch = mkdtempSync(join(tmpdir(), "rhea-reporter-"));
-  after(() => rmSync(scratch, { recursive: true, force: true }));
+  const inFolder = folderPerTest();
 
   it("tells what failed, why, and the seed that replays it @slow", async () => {
-    const spec = join(scratch, "sample.test.mjs");
-    const totals = join(scratch, "totals.json");
+    const spec = inFolder("sample.test.mjs");
+    const totals = inFolder("totals.json");
     writeFileSync(
       spec,
       `describe("a sample", () => { it("holds", () => {}); it("breaks", () => { throw new Error("on\\npurpose"); }); });`,
@@ -25,7 +23,7 @@ describe("the reporter", function () {
   });
 
   it("counts a skipped test as failed where tools are required @slow", async () => {
-    const spec = join(scratch, "skips.test.mjs");
+    const spec = inFolder("skips.test.mjs");
     writeFileSync(spec, `it("needs a tool", function () { this.skip(); });`);
     const run = (/** @type {string} */ isRequired) =>
       runCommand(["mocha", spec], { env: { RHEA_TEST_TOTALS: "", RHEA_REQUIRE_TOOLS: isRequired } });
@@ -34,8 +32,8 @@ describe("the reporter", function () {
   });
 
   it("tells which test was running when the process died @slow", async () => {
-    const spec = join(scratch, "dies.test.mjs");
-    const totals = join(scratch, "died.json");
+    const spec = inFolder("dies.test.mjs");
+    const totals = inFolder("died.json");
     writeFileSync(
       spec,
       `describe("a sample", () => { it("dies", () => { process.kill(process.pid, "SIGKILL"); }); });`,

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { commandItems } from "./commands.mjs";
 import { crdItems } from "./crds.mjs";
 import { errorItems } from "./errors.mjs";
@@ -13,17 +12,13 @@ import { settingItems } from "./settings.mjs";
 /** @import { Report } from "./reports.mjs" */
 
 describe("the check of the public surface @slow", () => {
-  let folder = "";
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-surface-"));
-  });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  const inFolder = folderPerTest();
 
   // Only buf looks at the file's extension.
   const generate = (/** @type {Report} */ report) =>
-    compareReports(folder, { "a.binpb": report }, { write: true }).join("\n");
+    compareReports(inFolder(), { "a.binpb": report }, { write: true }).join("\n");
   const check = (/** @type {Report} */ report) =>
-    compareReports(folder, { "a.binpb": report }, { write: false }).join("\n");
+    compareReports(inFolder(), { "a.binpb": report }, { write: false }).join("\n");
 
   function assertBreaks(/** @type {Report} */ report, /** @type {string} */ finding) {
     for (const output of [generate(report), check(report)]) assert.ok(output.includes(finding), output);
@@ -57,8 +52,8 @@ describe("the check of the public surface @slow", () => {
 
   it("records a proto field, and fails on its removal even after regenerating", () => {
     const withFields = (/** @type {string} */ fields) => {
-      writeFileSync(join(folder, "a.proto"), `syntax = "proto3"; message Put { ${fields} }`);
-      return protoReport(folder);
+      writeFileSync(inFolder("a.proto"), `syntax = "proto3"; message Put { ${fields} }`);
+      return protoReport(inFolder());
     };
     generate(withFields("bytes key = 1;"));
     assertAdds(withFields("bytes key = 1; bytes value = 2;"));

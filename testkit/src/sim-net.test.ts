@@ -1,17 +1,12 @@
 import assert from "node:assert/strict";
-import { RheaError, type RpcMethod } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { EventQueue } from "./event-queue.js";
 import { createRandom } from "./random.js";
 import { createSimNet } from "./sim-net.js";
+import { textMethod } from "./text-method.js";
 
-const codec = {
-  encodeRequest: (text: string) => Buffer.from(text),
-  decodeRequest: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
-  encodeResponse: (text: string) => Buffer.from(text),
-  decodeResponse: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
-};
-const Upper: RpcMethod<string, string, string, string> = { path: "/t/Upper", kind: "unary", ...codec };
-const Talk: RpcMethod<string, string, string, string> = { path: "/t/Talk", kind: "stream", ...codec };
+const Upper = textMethod("Upper", "unary");
+const Talk = textMethod("Talk", "stream");
 
 describe("simulated network", () => {
   it("carries calls and streams, and holds them back while blocked", async () => {

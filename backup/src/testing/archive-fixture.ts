@@ -7,6 +7,7 @@ import { memoryObjectStore } from "../objects/memory-store.js";
 import { objectCodec } from "../objects/object-codec.js";
 import type { ObjectStore } from "../objects/object-store.js";
 import { ModelCluster } from "./model-cluster.js";
+import { listNames } from "./object-store-suite.js";
 
 function faultyStore() {
   const memory = memoryObjectStore();
@@ -89,10 +90,6 @@ export function archiveFixture() {
         },
       };
     },
-    names: async (prefix = "") => {
-      const names: string[] = [];
-      for await (const { name } of store.list(prefix)) names.push(name);
-      return names;
-    },
+    names: (prefix = "") => listNames(store, prefix),
   };
 }

@@ -8,31 +8,16 @@ import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import * as tls from "node:tls";
-import {
-  SAME_ROLE,
-  type Logger,
-  type Net,
-  type RpcChannel,
-  type RpcMethod,
-  type RpcServer,
-  type RpcStream,
-  type TlsFiles,
-} from "@rhea/common";
+import { SAME_ROLE, type Logger, type Net, type RpcMethod, type RpcStream, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, listenOnLoopback, closersPerTest, textMethod } from "@rhea/testkit";
 import { createCa, describeCertificate, issue, type KeyPair } from "./index.js";
 
 const HOUR_MS = 3_600_000;
-const codec = {
-  encodeRequest: (text: string) => Buffer.from(text),
-  decodeRequest: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
-  encodeResponse: (text: string) => Buffer.from(text),
-  decodeResponse: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
-};
 const callers = ["client", SAME_ROLE];
-const Echo: RpcMethod<string, string, string, string> = { path: "/test.T/Echo", kind: "unary", callers, ...codec };
-const Talk: RpcMethod<string, string, string, string> = { path: "/test.T/Talk", kind: "stream", callers, ...codec };
+const Echo = { ...textMethod("Echo", "unary"), callers };
+const Talk = { ...textMethod("Talk", "stream"), callers };
 const CALL = { timeoutMs: 10_000 };
 
 type Contents = Readonly<Record<"ca.crt" | "tls.crt" | "tls.key", string>>;
@@ -116,8 +101,7 @@ async function until(what: string, isSo: () => boolean | Promise<boolean>): Prom
 describe("mutual TLS", function () {
   this.timeout(15_000);
   let ca: KeyPair;
-  const servers: RpcServer[] = [];
-  const channels: RpcChannel[] = [];
+  const closers = closersPerTest();
   const lines: string[] = [];
   const logger: Logger = {
     isEnabled: () => true,
@@ -133,7 +117,7 @@ describe("mutual TLS", function () {
     grpcNet({ tls: files, reloadMs: 20, logger, dial });
   const serve = async (net: Net): Promise<string> => {
     const server = net.createServer();
-    servers.push(server);
+    closers.add(() => server.close(0));
     server.unary(Echo, (text) => Promise.resolve(text));
     server.stream(Talk, (stream) => {
       stream.listen({ onMessage: (text) => void stream.send(text), onClose: () => stream.close() });
@@ -141,8 +125,7 @@ describe("mutual TLS", function () {
     return server.listen("127.0.0.1:0");
   };
   const call = (net: Net, address: string): Promise<string> => {
-    const channel = net.connect(address);
-    channels.push(channel);
+    const channel = closers.keep(net.connect(address));
     return channel.unary(Echo, "hello", CALL);
   };
 
@@ -151,10 +134,6 @@ describe("mutual TLS", function () {
   });
   beforeEach(() => {
     lines.length = 0;
-  });
-  afterEach(async () => {
-    for (const channel of channels.splice(0)) channel.close();
-    await Promise.all(servers.splice(0).map((server) => server.close(0)));
   });
   const at = folderPerTest();
 
@@ -196,8 +175,7 @@ describe("mutual TLS", function () {
   it("lets each role call what its row allows, in its own cluster and in its own name alone @slow", async () => {
     const address = await serve(secured(place("server", await contents(ca, { uri: "rhea://7/pd/demo-pd-0" }))));
     const ask = async (method: RpcMethod<string, string, string, string>, uri: string) => {
-      const channel = secured(place("caller", await contents(ca, { uri }))).connect(address);
-      channels.push(channel);
+      const channel = closers.keep(secured(place("caller", await contents(ca, { uri }))).connect(address));
       if (method.kind === "unary") return channel.unary(method, "hello", CALL);
       return new Promise<string>((resolve, reject) => {
         const stream = channel.stream(method);
@@ -270,8 +248,7 @@ describe("mutual TLS", function () {
       const client = secured(filesIn(directories[1]));
 
       const load = { isOver: false, calls: 0, connections: 0 };
-      const longLived = client.connect(address);
-      channels.push(longLived);
+      const longLived = closers.keep(client.connect(address));
       const stream: RpcStream<string, string> = longLived.stream(Talk);
       const ends: unknown[] = [];
       stream.listen({ onMessage: () => undefined, onClose: (error) => ends.push(error ?? "ended") });
@@ -365,14 +342,11 @@ describe("mutual TLS", function () {
     // It takes connections and never says a word, like a host that is there and a process that hangs; the name then
     // leads elsewhere.
     const hung: Server = createServer((socket) => socket.unref());
-    await new Promise<void>((resolve) => hung.listen(0, "127.0.0.1", resolve));
-    const bound = hung.address();
-    assert(typeof bound === "object" && bound !== null);
+    const port = await listenOnLoopback(hung);
     const files = place("server", await contents(ca));
     const address = await serve(secured(files));
-    let place2 = `127.0.0.1:${bound.port}`;
-    const channel = secured(files, () => place2).connect("127.0.0.1:7410");
-    channels.push(channel);
+    let place2 = `127.0.0.1:${port}`;
+    const channel = closers.keep(secured(files, () => place2).connect("127.0.0.1:7410"));
     const early = channel.unary(Echo, "early", { timeoutMs: 300 });
     await assert.rejects(early, { code: "DEADLINE_EXCEEDED" });
     place2 = address;

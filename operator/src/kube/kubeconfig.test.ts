@@ -40,7 +40,7 @@ describe("kubeconfigs", () => {
   afterEach(() => {
     process.env = savedEnv;
     opened?.close();
-    servers.close();
+    return servers.close();
   });
   const file = (name: string, text: string) => (writeFileSync(at(name), text, { mode: 0o700 }), name);
   const plugin = (script: string, more = {}, status: object = { token: "tok" }) => {

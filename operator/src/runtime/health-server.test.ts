@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { networkInterfaces } from "node:os";
+import { closersPerTest } from "@rhea/testkit";
 import { startHealthServer } from "./health-server.js";
 import { createRuntimeMetrics } from "./metrics.js";
 
@@ -9,16 +10,15 @@ async function read(url: string): Promise<string> {
 }
 
 describe("health server", () => {
+  const closers = closersPerTest();
+
   it("answers on every loopback address when given 0.0.0.0", async () => {
     const { registry } = createRuntimeMetrics();
     const server = await startHealthServer({ address: "0.0.0.0:0", readinessProblem: () => undefined, registry });
     const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === "::1"));
-    try {
-      for (const host of hasIpv6 ? ["127.0.0.1", "[::1]"] : ["127.0.0.1"])
-        assert.equal(await read(`http://${host}${server.address.replace(/^.*:/, ":")}/livez`), "200 ok\n");
-    } finally {
-      await server.close();
-    }
+    closers.keep(server);
+    for (const host of hasIpv6 ? ["127.0.0.1", "[::1]"] : ["127.0.0.1"])
+      assert.equal(await read(`http://${host}${server.address.replace(/^.*:/, ":")}/livez`), "200 ok\n");
   });
 
   it("answers the probes with the reason and serves the metrics", async () => {
@@ -31,16 +31,13 @@ describe("health server", () => {
       readinessProblem: () => problem,
       registry: metrics.registry,
     });
-    try {
-      assert.equal(await read(`http://${server.address}/livez`), "200 ok\n");
-      assert.equal(await read(`http://${server.address}/readyz`), "503 the caches have no first list yet\n");
-      problem = undefined;
-      assert.equal(await read(`http://${server.address}/readyz`), "200 ok\n");
-      const text = await read(`http://${server.address}/metrics`);
-      assert(text.includes('leader_election_master_status{name="rhea-operator"} 1'), text);
-      assert(text.includes('rest_client_requests_total{code="<error>",method="GET",host="kube:443"} 1'), text);
-    } finally {
-      await server.close();
-    }
+    closers.keep(server);
+    assert.equal(await read(`http://${server.address}/livez`), "200 ok\n");
+    assert.equal(await read(`http://${server.address}/readyz`), "503 the caches have no first list yet\n");
+    problem = undefined;
+    assert.equal(await read(`http://${server.address}/readyz`), "200 ok\n");
+    const text = await read(`http://${server.address}/metrics`);
+    assert(text.includes('leader_election_master_status{name="rhea-operator"} 1'), text);
+    assert(text.includes('rest_client_requests_total{code="<error>",method="GET",host="kube:443"} 1'), text);
   });
 });

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { RheaError, silentLogger, retry, type RpcMethod } from "@rhea/common";
+import { RheaError, silentLogger, retry, callOnce, type RpcMethod } from "@rhea/common";
 import { PdMethods, StoreState, type PdMember, type PdToStore, type StoreInit } from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
 import {
@@ -85,12 +85,7 @@ class Group {
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,
   ): Promise<Res> {
-    const channel = this.outside.connect(this.running.get(name)?.address ?? "");
-    try {
-      return await channel.unary(method, request, { timeoutMs: 5000 });
-    } finally {
-      channel.close();
-    }
+    return callOnce(this.outside, this.running.get(name)?.address ?? "", method, request, 5000);
   }
 
   /** Asks whoever leads: on a busy machine that may be another one than a moment ago. */

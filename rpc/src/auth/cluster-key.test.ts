@@ -1,16 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync, writeFileSync } from "node:fs";
+import { folderPerSuite } from "@rhea/testkit";
 import { ClusterKey } from "./cluster-key.js";
 
 describe("ClusterKey", () => {
-  let folder: string;
-  before(() => (folder = mkdtempSync(join(tmpdir(), "rhea-key-"))));
-  after(() => rmSync(folder, { recursive: true }));
+  const inFolder = folderPerSuite();
 
   it("outlives its file, and takes a new one after 100 ms, without reading it for every call", () => {
-    const file = join(folder, "key");
+    const file = inFolder("key");
     let nowMs = 0;
     writeFileSync(file, "old".repeat(8));
     const key = new ClusterKey(file, "store", "a", { monotonicMs: () => nowMs, wallMs: () => 0 });

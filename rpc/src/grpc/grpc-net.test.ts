@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer, type AddressInfo, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { queryObjects } from "node:v8";
 import { RheaError, type RpcChannel, type RpcServer, type RpcStream } from "@rhea/common";
-import { textMethod } from "../testing/text-method.js";
+import { textMethod, listenOnLoopback } from "@rhea/testkit";
 import { grpcNet } from "./grpc-net.js";
 
 const Upper = textMethod("Upper", "unary");
@@ -89,9 +88,7 @@ describe("grpcNet", () => {
         onClose();
       });
     });
-    silent.listen(0, "127.0.0.1");
-    await once(silent, "listening");
-    const { port } = silent.address() as AddressInfo;
+    const port = await listenOnLoopback(silent);
     for (let turns = 0; turns < 40; turns++) {
       const hasty = net.connect(`127.0.0.1:${String(port)}`);
       const call = hasty.unary(Upper, "abc", { timeoutMs: 5_000 }).catch(() => undefined);

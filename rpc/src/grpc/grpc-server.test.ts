@@ -3,7 +3,7 @@ import { EventEmitter, once } from "node:events";
 import { connect as connectHttp2, type IncomingHttpHeaders } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { RheaError, type RpcChannel, type RpcServer } from "@rhea/common";
-import { textMethod } from "../testing/text-method.js";
+import { textMethod } from "@rhea/testkit";
 import { grpcNet } from "./grpc-net.js";
 
 const Ask = textMethod("Ask", "unary");

@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import { folderPerTest } from "@rhea/testkit";
-import { textMethod } from "../testing/text-method.js";
+import { connect, createServer, type Socket } from "node:net";
+import { folderPerTest, textMethod, listenOnLoopback } from "@rhea/testkit";
 import { grpcNet } from "./grpc-net.js";
 import { KeepaliveMonitor } from "./keepalive-monitor.js";
 
 const Ask = textMethod("Ask", "unary");
 
-const portOf = (server: Server): number => (server.address() as AddressInfo).port;
 /** How the other side ended it. */
 const endOf = (socket: Socket): Promise<string | undefined> =>
   once(socket.resume(), "end").then(
@@ -47,8 +45,7 @@ describe("a watched connection", () => {
 
   beforeEach(async () => {
     const server = createServer({ allowHalfOpen: true });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    socket = connect(portOf(server), "127.0.0.1");
+    socket = connect(await listenOnLoopback(server), "127.0.0.1");
     [[peer]] = (await Promise.all([once(server, "connection"), once(socket, "connect")])) as [[Socket], unknown];
     server.close();
     asked = 0;
@@ -133,8 +130,8 @@ describe("a gRPC connection", () => {
       ends.push(near, far);
       near.pipe(far).pipe(near);
     });
-    await once(network.listen(0, "127.0.0.1"), "listening");
-    const [idle, cut] = [grpcNet().connect(address), grpcNet().connect(`127.0.0.1:${portOf(network)}`)];
+    const port = await listenOnLoopback(network);
+    const [idle, cut] = [grpcNet().connect(address), grpcNet().connect(`127.0.0.1:${port}`)];
     const options = { timeoutMs: 60_000 };
     try {
       const remote = await idle.unary(Ask, "", options);

@@ -9,7 +9,7 @@ import {
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { mock } from "node:test";
 import type { RpcChannel, RpcServer } from "@rhea/common";
-import { textMethod } from "../testing/text-method.js";
+import { textMethod } from "@rhea/testkit";
 import { grpcNet } from "./grpc-net.js";
 
 const MIB = 1 << 20;

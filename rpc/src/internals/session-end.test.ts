@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type Http2Session, type ServerHttp2Stream } from "node:http2";
-import { Socket, type AddressInfo } from "node:net";
+import { Socket } from "node:net";
 import { text } from "node:stream/consumers";
+import { listenOnLoopback } from "@rhea/testkit";
 import { SessionEnd } from "./session-end.js";
 
 describe("a session whose client says goodbye", () => {
   it("answers its open call and ends, without the state in which Node resets calls while it reads", async () => {
     const server = createServer().on("session", (session) => new SessionEnd(session));
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const client = connect(`http://127.0.0.1:${await listenOnLoopback(server)}`);
     const answer = text(client.request());
     const [stream] = (await once(server, "stream")) as [ServerHttp2Stream];
     const { session } = stream;
@@ -26,8 +26,7 @@ describe("a session whose client says goodbye", () => {
   it("is destroyed for an error only after the read that told of it, and takes a socket along that stays open @slow", async () => {
     const stuck = new Socket();
     const server = createServer().on("session", (session) => new SessionEnd(session, stuck));
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on("error", () => undefined);
+    const client = connect(`http://127.0.0.1:${await listenOnLoopback(server)}`).on("error", () => undefined);
     client.goaway(1);
     const [session] = (await once(server, "session")) as [Http2Session];
     await once(session, "goaway");

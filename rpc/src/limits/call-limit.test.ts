@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type ServerHttp2Stream } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { listenOnLoopback } from "@rhea/testkit";
 import { limitCalls } from "./call-limit.js";
 
 describe("the call limit", () => {
@@ -17,8 +17,7 @@ describe("the call limit", () => {
       () => undefined,
     );
     server.prependOnceListener("stream", (stream: ServerHttp2Stream) => stream.close());
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const session = connect(`http://127.0.0.1:${await listenOnLoopback(server)}`);
     for (const path of ["/reset", "/fine"]) await once(session.request({ ":path": path }).resume(), "close");
     session.destroy();
     server.close();
@@ -38,8 +37,7 @@ describe("the call limit", () => {
         () => (calls++, "alice"),
         (_, why) => ended.push(`call ${calls}: ${why}`),
       );
-      await once(server.listen(0, "127.0.0.1"), "listening");
-      const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+      const session = connect(`http://127.0.0.1:${await listenOnLoopback(server)}`);
       await once(
         session.on("error", () => undefined),
         "remoteSettings",
@@ -68,8 +66,7 @@ describe("the call limit", () => {
       () => (++calls <= 200 ? "mallory" : "alice"),
       (_, why) => assert.fail(why),
     );
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const session = connect(`http://127.0.0.1:${await listenOnLoopback(server)}`);
     await once(session, "remoteSettings");
     const crowd = Array.from({ length: 200 }, (_, i) => `/${i}`);
     await Promise.all([...crowd, "/alice"].map((path) => once(session.request({ ":path": path }).resume(), "close")));
@@ -91,11 +88,7 @@ describe("the call limit", () => {
         () => "mallory",
         (owner, fault) => ended.push(`${owner}: ${fault}`),
       );
-      await once(server.listen(0, "127.0.0.1"), "listening");
-      const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on(
-        "error",
-        () => undefined,
-      );
+      const session = connect(`http://127.0.0.1:${await listenOnLoopback(server)}`).on("error", () => undefined);
       session
         .request({ ":method": method })
         .on("error", () => undefined)

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { connect, createServer, type ClientHttp2Session, type Http2Server, type Http2Stream } from "node:http2";
-import { connect as connectTcp, type AddressInfo } from "node:net";
+import { connect as connectTcp } from "node:net";
 import { mock } from "node:test";
+import { listenOnLoopback } from "@rhea/testkit";
 import { SessionEnd } from "../internals/session-end.js";
 import { compactChunks } from "../internals/compact-chunks.js";
 import { ReceiveWindows } from "./receive-windows.js";
@@ -38,8 +39,7 @@ describe("a server's receive windows", () => {
       stream.on("end", () => stream.closed || stream.respond({}, { endStream: true }));
       if (path !== "/") paused.push(stream.pause());
     });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    ({ port } = server.address() as AddressInfo);
+    port = await listenOnLoopback(server);
   });
   afterEach(() => {
     mock.reset();

@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, globalAgent } from "node:https";
-import type { AddressInfo } from "node:net";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, listenOnLoopback } from "@rhea/testkit";
 import { openObjectStore } from "../open-object-store.js";
 
 describe("an upload over TLS (needs openssl) @slow", () => {
@@ -29,10 +27,9 @@ describe("an upload over TLS (needs openssl) @slow", () => {
         setTimeout(() => request.resume(), 100);
       });
     });
-    await once(server.listen(0, "127.0.0.1"), "listening");
     globalAgent.options.ca = tls.cert;
     try {
-      const s3Endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+      const s3Endpoint = `https://127.0.0.1:${await listenOnLoopback(server)}`;
       await openObjectStore("s3://b", { s3Endpoint, env, idleTimeoutMs: 2000 }).put("a", body);
       assert.equal(received, body.length);
     } finally {

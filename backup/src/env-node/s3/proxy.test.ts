@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { connect, type AddressInfo, type Socket } from "node:net";
+import { connect, type Socket } from "node:net";
 import { pipeline } from "node:stream";
 import { promisify } from "node:util";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, closersPerTest, listenOnLoopback } from "@rhea/testkit";
 import { openObjectStore } from "../open-object-store.js";
 import type { S3Options } from "./s3-store.js";
 import { reply } from "./testing/servers.js";
@@ -15,22 +14,14 @@ import { reply } from "./testing/servers.js";
 describe("S3 through a proxy", () => {
   const at = folderPerTest();
   const env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
-  const cleanups: (() => void)[] = [];
-  const listen = async (server: Server) => {
-    server.on("connection", (socket) => cleanups.push(() => socket.destroy()));
-    cleanups.push(() => server.close());
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    return (server.address() as AddressInfo).port;
-  };
+  const closers = closersPerTest();
+  const listen = (server: Server) => listenOnLoopback(server, closers);
   /** The proxy must answer by itself. It also stands for the endpoint. */
   const getThrough = async (proxy: Server, scheme: string, options?: S3Options) => {
     const address = `127.0.0.1:${await listen(proxy)}`;
     const route = { s3Proxy: `http://${address}`, s3Endpoint: `${scheme}://${address}` };
     return openObjectStore("s3://b", { env, backoffMs: 0, ...route, ...options }).get("a");
   };
-  afterEach(() => {
-    for (const cleanup of cleanups.splice(0)) cleanup();
-  });
 
   it("names a proxy that wants credentials", async () => {
     for (const scheme of ["http", "https"]) {

@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
-import type { AddressInfo } from "node:net";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, listenOnLoopback } from "@rhea/testkit";
 import { listNames } from "../../testing/object-store-suite.js";
 import { openObjectStore } from "../open-object-store.js";
 import type { S3Options } from "./s3-store.js";
@@ -74,8 +72,7 @@ describe("S3 failures", () => {
     const args = "req -x509 -newkey rsa:2048 -nodes -subj /CN=s3 -keyout key -out cert".split(" ");
     if (spawnSync("openssl", args, { cwd: at() }).error) this.skip();
     const server = createServer({ key: readFileSync(at("key")), cert: readFileSync(at("cert")) }, reply(200));
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const read = open(`https://127.0.0.1:${(server.address() as AddressInfo).port}`).get("a");
+    const read = open(`https://127.0.0.1:${await listenOnLoopback(server)}`).get("a");
     await assert.rejects(
       read.finally(() => server.close()),
       /not trusted.*NODE_EXTRA_CA_CERTS/,

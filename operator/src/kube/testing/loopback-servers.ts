@@ -1,12 +1,13 @@
 /** A TLS server that records who calls it, and proxies that lead only to that server. */
 import { createHash } from "node:crypto";
-import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
 import * as net from "node:net";
 import type { Duplex } from "node:stream";
 import { TLSSocket, type PeerCertificate } from "node:tls";
+import { Closers } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
+import { listenOnLoopback } from "@rhea/testkit";
 import { createCa, issue } from "../../certificates/index.js";
 
 /** From RFC 6455. */
@@ -42,13 +43,8 @@ export async function startLoopbackServers() {
   });
   const callers: string[] = [];
   const proxied: string[] = [];
-  const closers: (() => unknown)[] = [];
-  const listen = async (server: net.Server) => {
-    server.on("connection", (socket) => closers.push(() => socket.destroy()));
-    closers.push(() => server.close());
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    return (server.address() as net.AddressInfo).port;
-  };
+  const closers = new Closers();
+  const listen = (server: net.Server) => listenOnLoopback(server, closers);
   const api = https.createServer(
     { cert: leaf.certPem, key: leaf.keyPem, requestCert: true, rejectUnauthorized: false },
     (request, response) => {
@@ -86,6 +82,6 @@ export async function startLoopbackServers() {
       );
     });
   });
-  const close = () => closers.forEach((each) => each());
+  const close = () => closers.close();
   return { ca, leaf, callers, proxied, port, proxyPort: await listen(proxy), socksPort: await listen(socks), close };
 }

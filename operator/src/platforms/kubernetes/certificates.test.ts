@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { silentLogger, type RpcMethod } from "@rhea/common";
+import { silentLogger } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, textMethod } from "@rhea/testkit";
 import { describeCertificate, issue } from "../../certificates/index.js";
 import { RESOURCES } from "../../kube/index.js";
 import { record } from "../../plan/testing/plan-fixture.js";
@@ -20,20 +20,10 @@ type Data = Readonly<Record<string, string>>;
 const STORE = tlsSecretName("demo-store-0");
 const GO_CA = fileURLToPath(new URL("../../certificates/testing/go-ca.go", import.meta.url));
 const EC = "-newkey ec -pkeyopt ec_paramgen_curve:P-384";
-const encode = (text: string) => Buffer.from(text);
-const decode = (bytes: Uint8Array) => Buffer.from(bytes).toString();
-const Echo: RpcMethod<string, string, string, string> = {
-  path: "/test.T/Echo",
-  kind: "unary",
-  callers: ["admin"],
-  encodeRequest: encode,
-  decodeRequest: decode,
-  encodeResponse: encode,
-  decodeResponse: decode,
-};
+const Echo = { ...textMethod("Echo", "unary"), callers: ["admin"] };
 
 const base64 = (data: Data) =>
-  Object.fromEntries(Object.entries(data).map(([key, text]) => [key, encode(text).toString("base64")]));
+  Object.fromEntries(Object.entries(data).map(([key, text]) => [key, Buffer.from(text).toString("base64")]));
 
 /** A cluster with certificates from the operator's own CA. */
 async function runningCluster() {

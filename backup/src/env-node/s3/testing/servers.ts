@@ -1,24 +1,18 @@
-import { once } from "node:events";
 import { createServer, request as httpRequest, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
+import { closersPerTest, listenOnLoopback } from "@rhea/testkit";
 
 /**
  * For a `describe`. The result starts a server and returns its URL. The nth handler serves the nth request, and the
  * last one all others.
  */
 export function serversPerTest(): (...handlers: RequestListener[]) => Promise<string> {
-  const servers: ReturnType<typeof createServer>[] = [];
-  afterEach(() => {
-    for (const server of servers.splice(0)) server.close().closeAllConnections();
-  });
+  const closers = closersPerTest();
   return async (...handlers) => {
     let next = 0;
     const server = createServer((request, response) =>
       handlers[Math.min(next++, handlers.length - 1)]?.(request, response),
     );
-    servers.push(server);
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    return `http://127.0.0.1:${await listenOnLoopback(server, closers)}`;
   };
 }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RheaError, openMemberPorts, silentLogger } from "@rhea/common";
+import { RheaError, openMemberPorts, silentLogger, callOnce } from "@rhea/common";
 import { grpcNet } from "@rhea/rpc";
 import { PdMethods } from "@rhea/proto";
 import { PD, TlsCluster } from "./harness/tls-cluster.js";
@@ -32,12 +32,10 @@ describe("a member with TLS that has not heard of a level with roles", () => {
           addTo: (server) => server.unary(PdMethods.AllocId, () => Promise.resolve({})),
         },
       );
-      const channel = stranger.connect(ports.bound);
-      const outcome = await channel.unary(PdMethods.AllocId, {}, { timeoutMs: 10_000 }).then(
+      const outcome = await callOnce(stranger, ports.bound, PdMethods.AllocId, {}, 10_000).then(
         () => "served",
         (error: unknown) => RheaError.from(error).code,
       );
-      channel.close();
       await ports.close(0);
       assert.equal(outcome, expected);
     });

@@ -1,38 +1,18 @@
 /** `rheactl offline` on logs and on the directory of a real store. Runs the built programs. */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PassThrough, Readable } from "node:stream";
-import { text as readText } from "node:stream/consumers";
-import { runCli } from "@rhea/cli";
 import * as offline from "@rhea/cli/offline";
+import { rheactl as runCommand } from "@rhea/cli/testing";
 import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import { openLog } from "@rhea/raft";
 import { openLevelKv } from "@rhea/store/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { startLoneStore } from "./harness/members.js";
-import { killAll, type Ended } from "./harness/process.js";
+import { killAll } from "./harness/process.js";
 
-async function rheactl(...args: string[]): Promise<Ended> {
-  const [stdout, stderr] = [new PassThrough(), new PassThrough()];
-  const code = await runCli(args, {
-    env: {},
-    cwd: tmpdir(),
-    projectRoot: tmpdir(),
-    stdin: Readable.from([]),
-    stdout,
-    stderr,
-    isTerminal: false,
-    connect: () => assert.fail("no cluster is needed"),
-    connectAdmin: () => assert.fail("no cluster is needed"),
-    offline: async () => offline,
-    now: () => 0,
-    sleep: async () => undefined,
-  });
-  return { code, out: await readText(stdout.end()), err: await readText(stderr.end()) };
-}
+const rheactl = (...args: string[]) => runCommand(args, { env: {}, offline: async () => offline });
 
 const open = (directory: string) =>
   openLog({ disk: nodeDisk, directory, clock: nodeClock, logger: silentLogger, onFailed: assert.ifError });

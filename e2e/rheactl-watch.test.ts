@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { Readable, Writable } from "node:stream";
+import { Writable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { setImmediate } from "node:timers/promises";
-import { runCli } from "@rhea/cli";
+import { rheactl } from "@rhea/cli/testing";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { suiteCluster } from "./harness/local-cluster.js";
@@ -94,25 +93,13 @@ async function waitsForItsReader(kv: RheaClient, command: readonly string[]): Pr
   await kv.putAll(["e1", "e2", "e3"].map((key) => ({ key, value: "v" })));
   const held: (() => void)[] = [];
   const stdout = new Writable({ highWaterMark: 1, write: (_chunk, _encoding, done) => void held.push(done) });
-  const ended = runCli([...command, "--from", from, "--limit", "3"], {
-    env: {},
-    cwd: "/",
-    projectRoot: "/",
-    stdin: Readable.from([]),
-    stdout,
-    stderr: new Writable({ write: (_chunk, _encoding, done) => done() }),
-    isTerminal: false,
-    connect,
-    connectAdmin: () => assert.fail("PD is not needed"),
-    now: () => 0,
-    sleep: () => setImmediate(),
-  });
+  const ended = rheactl([...command, "--from", from, "--limit", "3"], { env: {}, stdout, connect });
   for (let line = 0; line < 3; line++) {
     const done = await until("it prints a line", async () => held.shift(), 60_000);
     assert.equal(stdout.writableLength, "put\te1\tv\n".length);
     done();
   }
-  assert.equal(await ended, 0);
+  assert.equal((await ended).code, 0);
 }
 
 async function positionOf(kv: RheaClient, prefix: string): Promise<string> {

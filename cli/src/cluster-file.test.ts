@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { folderPerTest } from "@rhea/testkit";
 import { findCluster } from "./cluster-file.js";
 
 describe("cluster file", () => {
-  let root: string;
-  const at = (...names: string[]): string => join(root, ...names);
+  const at = folderPerTest();
   const place = (directory: string, content: string): void => {
     mkdirSync(join(directory, ".rhea"), { recursive: true });
     writeFileSync(join(directory, ".rhea", "cluster.json"), content);
@@ -15,11 +14,9 @@ describe("cluster file", () => {
     findCluster({ cwd: at("work", "deep"), projectRoot: at("project"), env: {}, ...more });
 
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "rheactl-"));
     mkdirSync(at("work", "deep"), { recursive: true });
     mkdirSync(at("project"));
   });
-  afterEach(() => rmSync(root, { recursive: true }));
 
   it("is found upwards from the working directory", () => {
     place(at("work"), '{"clusterId": 7, "pd": ["127.0.0.1:7400"], "stores": ["127.0.0.1:7410"]}');

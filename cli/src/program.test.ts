@@ -1,38 +1,21 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
-import { PassThrough, Readable } from "node:stream";
-import { text as readText } from "node:stream/consumers";
+import { Readable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { Admin, Operation, PdSurvey, RheaClient, StoreInfo, StoreKept } from "@rhea/client";
 import type { Target } from "./environment.js";
-import { runCli } from "./program.js";
+import { rheactl as runCommand } from "./testing/command-run.js";
 import { fakeClient } from "./testing/fake-client.js";
-
-interface Result {
-  readonly code: number;
-  readonly out: string;
-  readonly err: string;
-  readonly targets: Target[];
-}
 
 describe("rheactl", () => {
   let values: Map<string, Buffer>;
   let connected: RheaClient | undefined;
   let admin: Partial<Admin>;
 
-  async function rheactl(args: readonly string[], input: string | Buffer = ""): Promise<Result> {
-    const stdout = new PassThrough();
-    const stderr = new PassThrough();
+  async function rheactl(args: readonly string[], input: string | Buffer = "") {
     const targets: Target[] = [];
-    let nowMs = 0;
-    const code = await runCli(args, {
-      env: { RHEA_PD: "127.0.0.1:7400" },
-      cwd: "/",
-      projectRoot: "/",
+    const result = await runCommand(args, {
       stdin: Readable.from([input]),
-      stdout,
-      stderr,
-      isTerminal: false,
       connect: async (target) => {
         targets.push(target);
         return connected ?? fakeClient(values);
@@ -41,12 +24,8 @@ describe("rheactl", () => {
         targets.push(target);
         return { close: () => undefined, ...admin } as Admin;
       },
-      now: () => nowMs,
-      sleep: async (ms) => {
-        nowMs += ms;
-      },
     });
-    return { code, out: await readText(stdout.end()), err: await readText(stderr.end()), targets };
+    return { ...result, targets };
   }
 
   beforeEach(() => {

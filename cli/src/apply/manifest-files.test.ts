@@ -1,33 +1,31 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { folderPerTest } from "@rhea/testkit";
 import { readManifestFiles } from "./manifest-files.js";
 
 describe("the files of -f", () => {
-  let cwd: string;
+  const inFolder = folderPerTest();
   const save = (name: string, text = "a: 1") => {
-    mkdirSync(dirname(join(cwd, name)), { recursive: true });
-    writeFileSync(join(cwd, name), text);
+    mkdirSync(dirname(inFolder(name)), { recursive: true });
+    writeFileSync(inFolder(name), text);
   };
   const names = (paths: string[], isRecursive = false) =>
-    readManifestFiles(cwd, paths, isRecursive).map(({ name }) => name);
+    readManifestFiles(inFolder(), paths, isRecursive).map(({ name }) => name);
 
   beforeEach(() => {
-    cwd = mkdtempSync(join(tmpdir(), "rhea-manifests-"));
     for (const name of ["c.yaml", "a.json", "b.yml", "notes.md", "sub/d.yaml", ".github/ci.yml"]) save(`k/${name}`);
     save("k/off.yaml", "---\n# Source: a template\n");
   });
-  afterEach(() => rmSync(cwd, { recursive: true }));
 
   it("are a folder's manifests by name, and with -R those of its subfolders", () => {
-    symlinkSync("..", join(cwd, "k/sub/loop"));
+    symlinkSync("..", inFolder("k/sub/loop"));
     assert.deepEqual(names(["k/"]), ["k/a.json", "k/b.yml", "k/c.yaml"]);
     assert.deepEqual(names(["k"], true), ["k/a.json", "k/b.yml", "k/c.yaml", "k/sub/d.yaml"]);
   });
 
   it("include links and any named file, each once", () => {
-    symlinkSync("../c.yaml", join(cwd, "k/sub/e.yaml"));
+    symlinkSync("../c.yaml", inFolder("k/sub/e.yaml"));
     assert.deepEqual(names(["k/c.yaml", "k/sub", "k/notes.md"]), ["k/sub/e.yaml", "k/sub/d.yaml", "k/notes.md"]);
   });
 

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import type { IteratorOptions } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { folderPerTest } from "@rhea/testkit";
 import { fakeClient } from "../testing/fake-client.js";
 import { rheactl } from "../testing/command-run.js";
 
@@ -20,6 +19,8 @@ async function passesOf(line: string, failure?: "VERSION_UNSUPPORTED" | "SNAPSHO
 }
 
 describe("the entries of scan and export", () => {
+  const inFolder = folderPerTest();
+
   for (const line of ["scan", "export --no-sequences"]) {
     it(`are of one instant, unless the user opts out or the cluster is too old (${line})`, async () => {
       assert.deepEqual(await passesOf(line), [0, [true]]);
@@ -29,13 +30,8 @@ describe("the entries of scan and export", () => {
   }
 
   it("start again in a file when the snapshot is lost, and fail on standard output", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "rhea-export-"));
-    try {
-      assert.deepEqual(await passesOf("export out --no-sequences", "SNAPSHOT_EXPIRED", folder), [0, [true, true]]);
-      assert.deepEqual(JSON.parse(readFileSync(join(folder, "out"), "utf8")), { key: "a", value: "2" });
-      assert.deepEqual(await passesOf("export --no-sequences", "SNAPSHOT_EXPIRED"), [10, [true]]);
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    assert.deepEqual(await passesOf("export out --no-sequences", "SNAPSHOT_EXPIRED", inFolder()), [0, [true, true]]);
+    assert.deepEqual(JSON.parse(readFileSync(inFolder("out"), "utf8")), { key: "a", value: "2" });
+    assert.deepEqual(await passesOf("export --no-sequences", "SNAPSHOT_EXPIRED"), [10, [true]]);
   });
 });

@@ -1,22 +1,20 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
+import { folderPerTest } from "@rhea/testkit";
 import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
 describe("rheactl export", () => {
-  let cwd: string;
+  const inFolder = folderPerTest();
   let client: RheaClient;
-  const run = (line: string) => rheactl(line, { cwd, connect: async () => client });
-  const saved = () => readdirSync(cwd).map((name) => [name, readFileSync(join(cwd, name), "utf8")]);
+  const run = (line: string) => rheactl(line, { cwd: inFolder(), connect: async () => client });
+  const saved = () => readdirSync(inFolder()).map((name) => [name, readFileSync(inFolder(name), "utf8")]);
 
   beforeEach(() => {
-    cwd = mkdtempSync(join(tmpdir(), "rhea-export-"));
-    writeFileSync(join(cwd, "out"), "earlier");
+    writeFileSync(inFolder("out"), "earlier");
     client = {
       ...fakeClient(new Map([["a", Buffer.from("1")]])),
       async *sequences() {
@@ -24,7 +22,6 @@ describe("rheactl export", () => {
       },
     };
   });
-  afterEach(() => rmSync(cwd, { recursive: true }));
 
   it("writes the same lines to standard output or a file, and says what they lack", async () => {
     const lines = '{"key":"a","value":"1"}\n{"sequenceBase64":"/w==","next":7}\n';

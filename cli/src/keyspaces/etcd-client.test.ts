@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
-import { isIP, type AddressInfo } from "node:net";
+import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, listenOnLoopback } from "@rhea/testkit";
 import type { CommandContext } from "../commands/context.js";
 import { EtcdClient } from "./etcd-client.js";
 
@@ -29,9 +28,8 @@ const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
         .resume()
         .respond({ "grpc-status": 9, "grpc-message": "authentication is not enabled" }, { endStream: true }),
     );
-    await once(server.listen(0, "127.0.0.1"), "listening");
     const context = { cli: { cwd: path(), env: {}, sleep: () => Promise.resolve() }, timeoutMs: 10_000 };
-    const from = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const from = `https://127.0.0.1:${await listenOnLoopback(server)}`;
     const client = new EtcdClient(context as unknown as CommandContext, { from, fromCacert: "crt" });
     try {
       await client.logIn();

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { connect, createServer, type AddressInfo } from "node:net";
+import { connect, createServer } from "node:net";
 import { PassThrough, Readable } from "node:stream";
 import type { Admin, KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { snapshotFile } from "@rhea/etcd/files";
 import { KeyspaceState } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, listenOnLoopback } from "@rhea/testkit";
 import type { CliEnvironment } from "../environment.js";
 import { Keyboard, rheactl } from "../testing/command-run.js";
 import { mapKeyspaces } from "../testing/map-keyspaces.js";
@@ -214,10 +214,9 @@ describe("rheactl keyspace", () => {
       createServer((socket) => {
         socket.on("error", () => undefined).write(name);
         socket.pipe(socket);
-      }).listen(0, "127.0.0.1"),
+      }),
     );
-    await Promise.all(servers.map((server) => once(server, "listening")));
-    const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const urls = await Promise.all(servers.map(async (server) => `http://127.0.0.1:${await listenOnLoopback(server)}`));
     const { run } = cluster(["http://127.0.0.1:1", "", ...urls]);
     const [stdout, keyboard] = [new PassThrough(), new Keyboard()];
     await run("create a");

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import type { Admin, RecoveryOptions, RheaClient } from "@rhea/client";
 import type { KubeObject } from "@rhea/operator/kube";
+import { folderPerTest } from "@rhea/testkit";
 import type { Target } from "../environment.js";
 import { runPlugin } from "./plugin.js";
 
@@ -108,7 +108,7 @@ describe("kubectl rhea", () => {
   let patches: { name: string; patch: object }[];
   let targets: (Target & { readonly files: readonly string[]; readonly dialled: string | undefined })[];
   let values: Map<string, string>;
-  let cwd: string;
+  const inFolder = folderPerTest();
   let deleted: string[];
   let planned: RecoveryOptions[];
   let silent: object[];
@@ -121,9 +121,7 @@ describe("kubectl rhea", () => {
     planned = [];
     silent = [];
     values = new Map();
-    cwd = mkdtempSync(join(tmpdir(), "rhea-plugin-test-"));
   });
-  afterEach(() => rmSync(cwd, { recursive: true, force: true }));
 
   it("explains a store by its own container, not by a sidecar", async () => {
     const containerStatuses = [
@@ -160,8 +158,8 @@ describe("kubectl rhea", () => {
     const code = await runPlugin(args, {
       cli: {
         env: {},
-        cwd,
-        projectRoot: cwd,
+        cwd: inFolder(),
+        projectRoot: inFolder(),
         stdin: Readable.from([input]),
         stdout,
         stderr,

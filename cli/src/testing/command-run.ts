@@ -6,8 +6,8 @@ import type { CliEnvironment } from "../environment.js";
 // second copy of every module, with a different RheaError class than the test's.
 const { runCli } = await import("../program.js");
 
-/** Runs a command line in virtual time, which passes only in `sleep`. */
-export async function rheactl(line: string, environment: Partial<CliEnvironment> = {}) {
+/** Runs a command line in virtual time, which passes only in `sleep`. A string is split at blanks. */
+export async function rheactl(line: string | readonly string[], environment: Partial<CliEnvironment> = {}) {
   const said = { out: "", err: "" };
   const into = (name: keyof typeof said) =>
     new Writable({
@@ -17,7 +17,7 @@ export async function rheactl(line: string, environment: Partial<CliEnvironment>
       },
     });
   let nowMs = 0;
-  const code = await runCli(line.split(" "), {
+  const code = await runCli(typeof line === "string" ? line.split(" ") : line, {
     env: { RHEA_PD: "127.0.0.1:7400" },
     cwd: "/",
     projectRoot: "/",

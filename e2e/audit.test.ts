@@ -1,14 +1,12 @@
 /** The audit log of real processes under TLS, on their standard output. */
 import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { request, type RequestOptions } from "node:https";
 import type { RheaClient } from "@rhea/client";
-import { nodeRng } from "@rhea/common/env-node";
-import { createCa, issue } from "@rhea/operator";
 import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "./harness/boundaries.js";
 import { until, rheactlOutput } from "./harness/process.js";
+import { newTenantCa } from "./harness/tenant-ca.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const SECRET = "s3cr3t";
@@ -39,13 +37,6 @@ function postPut(url: string, tls: RequestOptions): Promise<number | undefined> 
       .on("error", () => resolve(undefined))
       .end(JSON.stringify({ key: btoa("k"), value: btoa(SECRET) }));
   });
-}
-
-async function newAuthority(name: string, commonName: string) {
-  const validity = { nowMs: Date.now(), validMs: 3_600_000, rng: nodeRng };
-  const ca = await createCa({ name, isNameExact: true, ...validity });
-  const leaf = await issue({ ca, commonName, dnsNames: [], ipAddresses: [], usages: "client", ...validity });
-  return { der: new X509Certificate(ca.certPem).raw, client: { cert: leaf.certPem, key: leaf.keyPem } };
 }
 
 describe("the audit log of a cluster", function () {
@@ -140,12 +131,8 @@ describe("the audit log of a cluster", function () {
   });
 
   it("has each etcd call once, whichever store takes it, and refused certificates", async () => {
-    const [own, foreign] = [await newAuthority("team", "app"), await newAuthority("team", "mallory")];
-    await root.admin.keyspaces.create(
-      "team",
-      { settings: { clientCas: { certificates: [own.der] } } },
-      { timeoutMs: 60_000 },
-    );
+    const [own, foreign] = [await newTenantCa("team", "app"), await newTenantCa("team", "mallory")];
+    await root.admin.keyspaces.create("team", { settings: { clientCas: own.clientCas } }, { timeoutMs: 60_000 });
     const urls = (await root.admin.stores()).map(({ store }) => store?.etcdUrl ?? "");
     for (const url of urls) assert.equal(await postPut(url, { ca, ...own.client }), 200);
     assert.equal(await postPut(urls[0] ?? "", { ca, ...foreign.client }), 403);

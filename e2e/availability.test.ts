@@ -11,6 +11,7 @@ import { setBoundary } from "./harness/boundaries.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
+import { untilHealthy } from "./smoke/fixture.js";
 
 const REGIONS = 4;
 /** For a call while a leader is replaced; on a quiet machine that takes a second. */
@@ -40,19 +41,10 @@ describe("stores that stop, hang or fill up", function () {
     );
   const leaderships = (store: Member): number => store.process.said().split("becameLeader {").length - 1;
   /** Every region has three replicas, and PD knows its leader. */
-  const whole = () =>
-    until(
-      "all regions have three replicas",
-      async () => {
-        const { routes: all, health } = await client().admin.regions({ withHealth: true });
-        const isWhole = all.every(({ region, leader }) => region?.peers.length === 3 && (leader?.storeId ?? 0) !== 0);
-        const isWell = health.every(
-          ({ downPeerIds, pendingPeerIds }) => downPeerIds.length + pendingPeerIds.length === 0,
-        );
-        return isWhole && isWell ? all : undefined;
-      },
-      60_000,
-    );
+  const whole = async () => {
+    await untilHealthy(client().admin, 3, 60_000);
+    await until("PD knows all leaders", async () => (await routes()).every(({ leader }) => leader?.storeId), 60_000);
+  };
 
   before(async () => {
     pd = await ready(launchMember("pd", folder("pd-0"), []), WAIT_LIMIT_MS);

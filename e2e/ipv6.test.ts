@@ -4,7 +4,7 @@ import { execFile, spawn, spawnSync, type ChildProcess } from "node:child_proces
 import { once } from "node:events";
 import { networkInterfaces } from "node:os";
 import { promisify } from "node:util";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, closersPerTest } from "@rhea/testkit";
 import { launchMember, ready } from "./harness/members.js";
 import { killAll, PROGRAMS, run, until } from "./harness/process.js";
 import { STORES, TlsCluster } from "./harness/tls-cluster.js";
@@ -16,22 +16,20 @@ const hasNamespaces = hasIpv6 && spawnSync("unshare", [...UNSHARE, ONLY_IPV6]).s
 
 (hasIpv6 ? describe : describe.skip)("processes started by hand (needs ::1)", function () {
   this.timeout(180_000);
+  const closers = closersPerTest();
+  afterEach(killAll);
   const folder = folderPerTest();
 
   it("replicate on [::1] with certificates for that address", async () => {
-    const cluster = new TlsCluster([], ["--etcd.address", "[::1]:0"], "[::1]");
-    try {
-      const kv = await cluster.open();
-      await kv.put("a", "1");
-      assert.equal(String(await kv.get("a")), "1");
-      const stores = await kv.admin.stores();
-      assert.equal(stores.length, STORES.length);
-      for (const { store } of stores) {
-        assert.match(store?.raftAddress ?? "", /^\[::1\]:\d+$/);
-        assert.match(store?.etcdUrl ?? "", /^https:\/\/\[::1\]:\d+$/);
-      }
-    } finally {
-      await cluster.close();
+    const cluster = closers.keep(new TlsCluster([], ["--etcd.address", "[::1]:0"], "[::1]"));
+    const kv = await cluster.open();
+    await kv.put("a", "1");
+    assert.equal(String(await kv.get("a")), "1");
+    const stores = await kv.admin.stores();
+    assert.equal(stores.length, STORES.length);
+    for (const { store } of stores) {
+      assert.match(store?.raftAddress ?? "", /^\[::1\]:\d+$/);
+      assert.match(store?.etcdUrl ?? "", /^https:\/\/\[::1\]:\d+$/);
     }
   });
 
@@ -46,15 +44,11 @@ const hasNamespaces = hasIpv6 && spawnSync("unshare", [...UNSHARE, ONLY_IPV6]).s
   });
 
   it("serve both families on [::], and treat both loopback addresses as local", async () => {
-    try {
-      const pd = await ready(launchMember("pd", folder("pd-0"), [], "[::]:0", "[::]:0"), 60_000);
-      for (const host of ["127.0.0.1", "[::1]"]) {
-        const members = await run(PROGRAMS.rheactl, ["--pd", pd.address.replace("[::]", host), "stores"]);
-        assert.equal(members.code, 0, members.err);
-        assert.equal((await fetch(`http://${pd.status.replace("[::]", host)}/debug/cluster`)).status, 200);
-      }
-    } finally {
-      await killAll();
+    const pd = await ready(launchMember("pd", folder("pd-0"), [], "[::]:0", "[::]:0"), 60_000);
+    for (const host of ["127.0.0.1", "[::1]"]) {
+      const members = await run(PROGRAMS.rheactl, ["--pd", pd.address.replace("[::]", host), "stores"]);
+      assert.equal(members.code, 0, members.err);
+      assert.equal((await fetch(`http://${pd.status.replace("[::]", host)}/debug/cluster`)).status, 200);
     }
   });
 });

@@ -6,21 +6,23 @@ import { once } from "node:events";
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
-import net from "node:net";
 import { join } from "node:path";
-import { pipeline } from "node:stream";
 import { text } from "node:stream/consumers";
 import { connect, type ConnectionOptions } from "node:tls";
 import type { TlsFiles } from "@rhea/common";
+import { closersPerTest } from "@rhea/testkit";
 import { until, rheactlOutput } from "./harness/process.js";
+import { dial, join as relay, listen } from "./harness/proxy.js";
 import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
 import { STORES, TlsCluster, untilReplicated } from "./harness/tls-cluster.js";
+import { AUTH_SETUP } from "./migration/move.js";
 
 const CLIENT = "-addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth";
 const PASSWORD = "--user root:rootpw";
 
 describe("existing etcd credentials", function () {
   this.timeout(180_000);
+  const closers = closersPerTest();
   let cluster: TlsCluster;
   let files: TlsFiles;
   /** The dedicated ports of `orders` on all stores, that of `copy` on the first, and its shared port. */
@@ -155,21 +157,13 @@ describe("existing etcd credentials", function () {
       [orders[0]!, "employee"],
       [shared, "direct"],
     ] as const) {
-      const { hostname, port } = new URL(url);
-      const balancer = net.createServer((near) =>
-        pipeline(near, net.connect(Number(port), hostname), near, () => undefined),
-      );
-      await once(balancer.listen(0, hostname), "listening");
-      try {
-        const stable = `https://${hostname}:${(balancer.address() as net.AddressInfo).port}`;
-        const rows = await until("every member has a URL", async () => {
-          const lines = (await ctl(stable, `${as(name)} endpoint status --cluster`)).trim().split("\n");
-          return lines.length === 4 && lines;
-        });
-        assert.equal(rows.filter((row) => row.startsWith(`${stable},`)).length, 1);
-      } finally {
-        balancer.close();
-      }
+      const balancer = closers.keep(await listen((near) => relay(near, dial(new URL(url).host))));
+      const stable = `https://${balancer.address}`;
+      const rows = await until("every member has a URL", async () => {
+        const lines = (await ctl(stable, `${as(name)} endpoint status --cluster`)).trim().split("\n");
+        return lines.length === 4 && lines;
+      });
+      assert.equal(rows.filter((row) => row.startsWith(`${stable},`)).length, 1);
     }
   });
 
@@ -185,17 +179,7 @@ describe("existing etcd credentials", function () {
   itWithEtcd("admits passwords only while auth is on, also after a restore", async () => {
     const url = orders[0]!;
     await assert.rejects(ctl(url, "get k"), /needs auth to be enabled/);
-    const steps = [
-      "put /app/a 1",
-      "put /private/b 2",
-      "user add root:rootpw",
-      "user grant-role root root",
-      "user add app:apppw",
-      "role add app",
-      "role grant-permission app --prefix readwrite /app/",
-      "user grant-role app app",
-      "auth enable",
-    ];
+    const steps = ["put /app/a 1", "put /private/b 2", ...AUTH_SETUP];
     for (const step of steps) await ctl(url, `${as("direct")} ${step}`);
     try {
       await until("root logs in", () =>

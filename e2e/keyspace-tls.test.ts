@@ -1,14 +1,12 @@
 /** Keyspaces on real processes under TLS, where a tenant is known by its CA. */
 import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import type { Admin } from "@rhea/client";
-import { nodeRng } from "@rhea/common/env-node";
 import { encodeRequest, pathOf, type Name, type Request } from "@rhea/etcd/testing";
-import { createCa, issue } from "@rhea/operator";
 import { until } from "./harness/process.js";
+import { newTenantCa } from "./harness/tenant-ca.js";
 import { TlsCluster } from "./harness/tls-cluster.js";
 
 const STORE = "store-0";
@@ -41,21 +39,15 @@ describe("keyspaces under TLS", function () {
   let admin: Admin;
 
   async function tenant(name: string) {
-    const validity = { nowMs: Date.now(), validMs: 3_600_000, rng: nodeRng };
-    const ca = await createCa({ name, isNameExact: true, ...validity });
-    const own = await issue({ ca, commonName: "root", dnsNames: [], ipAddresses: [], usages: "client", ...validity });
+    const { clientCas, client } = await newTenantCa(name);
     const url = (await admin.stores()).find(({ store }) => store?.name === STORE)?.store?.etcdUrl ?? "";
-    const files = {
-      ca: readFileSync((await cluster.certificate("client", name)).caFile),
-      cert: own.certPem,
-      key: own.keyPem,
-    };
+    const files = { ca: readFileSync((await cluster.certificate("client", name)).caFile), ...client };
     const dial = async () => {
       const session = connect(url, files).on("error", () => undefined);
       await untilServed(session);
       return session;
     };
-    return { settings: { clientCas: { certificates: [new X509Certificate(ca.certPem).raw] } }, dial };
+    return { settings: { clientCas }, dial };
   }
 
   before(async () => {

@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { folderPerSuite } from "@rhea/testkit";
+import { launchGateway } from "./harness/gateway.js";
 import { launchMember, ready, type Member } from "./harness/members.js";
 import { inClone } from "./harness/page.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
@@ -72,12 +73,7 @@ describe("monitoring a cluster", function () {
   }
 
   async function gatewayPage(): Promise<string> {
-    const gateway = launch(inClone("gateway/dist/bin/rhea-gateway.js"), [
-      "--pd",
-      pd.address,
-      "--address",
-      "127.0.0.1:0",
-    ]);
+    const gateway = await launchGateway(pd.address);
     const [, address = ""] = await gateway.says(/status (\S+)\n/, 60_000);
     return page(address);
   }

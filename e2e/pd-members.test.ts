@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import type { Admin, PdMemberInfo } from "@rhea/client";
 import { connectAdmin } from "@rhea/client/env-node";
 import { grpcNet } from "@rhea/rpc";
-import { RheaError, type RpcChannel } from "@rhea/common";
+import { RheaError, callOnce, type RpcChannel } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
@@ -49,15 +49,12 @@ describe("PD's members", function () {
 
   /** Asks one member for an id. Returns its error if it does not lead. */
   const allocateAt = async (address: string): Promise<number | RheaError> => {
-    const channel = grpcNet().connect(address);
     try {
       const request = { header: { clusterId }, count: 1 };
-      return (await channel.unary(PdMethods.AllocId, request, { timeoutMs: 20_000 })).firstId;
+      return (await callOnce(grpcNet(), address, PdMethods.AllocId, request, 20_000)).firstId;
     } catch (error) {
       if (error instanceof RheaError && error.code === "PD_NOT_LEADER") return error;
       throw error;
-    } finally {
-      channel.close();
     }
   };
   const allocated = (): Promise<number> =>

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { connectAdmin } from "@rhea/client/env-node";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, closersPerTest } from "@rhea/testkit";
 import { launchMember, ready } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
 
@@ -15,6 +15,7 @@ const BAD = `export const plugin = ({ movePeer }) => ({
 
 describe("plugins of a real PD", function () {
   this.timeout(180_000);
+  const closers = closersPerTest();
   afterEach(killAll);
   const at = folderPerTest();
 
@@ -25,28 +26,24 @@ describe("plugins of a real PD", function () {
     const pd = await ready(launchMember("pd", at("pd-0"), flags), 60_000);
     const startStore = (name: string, home: string) =>
       ready(launchMember("store", at(name), ["--pd", pd.address, "--labels", `home=${home}`]), 60_000);
-    const admin = connectAdmin({ pd: [pd.address], timeoutMs: 30_000 });
-    try {
-      await startStore("away", "no");
-      await until("the first region", async () => (await admin.regions()).routes[0]?.leader ?? false, 60_000);
-      const homes = await Promise.all([startStore("home-1", "yes"), startStore("home-2", "yes")]);
-      const leaders = async () => {
-        const { routes } = await admin.regions();
-        return homes.map(({ id }) => routes.filter(({ leader }) => leader?.storeId === id).length).sort();
-      };
-      await until("the leader is home", async () => (await leaders()).join() === "0,1", 60_000);
-      await pd.process.says(/a leader is home/);
-      const regionId = (await admin.regions()).routes[0]?.region?.regionId ?? 0;
-      await admin.addOperation({ kind: "split", regionId, splitKey: "m" });
-      await until("a leader on each store at home", async () => (await leaders()).join() === "1,1", 60_000);
-      const metrics = await (await fetch(`http://${pd.status}/metrics`)).text();
-      assert.match(metrics, /^rhea_pd_operations_total\{kind="plugin-bring-home",state="succeeded"\} [1-9]/m);
-      assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="late",failure="threw"\} [1-9]/m);
-      assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="unsafe",failure="refused"\} [1-9]/m);
-      assert.doesNotMatch(metrics, /kind="plugin-unsafe"/);
-    } finally {
-      admin.close();
-    }
+    const admin = closers.keep(connectAdmin({ pd: [pd.address], timeoutMs: 30_000 }));
+    await startStore("away", "no");
+    await until("the first region", async () => (await admin.regions()).routes[0]?.leader ?? false, 60_000);
+    const homes = await Promise.all([startStore("home-1", "yes"), startStore("home-2", "yes")]);
+    const leaders = async () => {
+      const { routes } = await admin.regions();
+      return homes.map(({ id }) => routes.filter(({ leader }) => leader?.storeId === id).length).sort();
+    };
+    await until("the leader is home", async () => (await leaders()).join() === "0,1", 60_000);
+    await pd.process.says(/a leader is home/);
+    const regionId = (await admin.regions()).routes[0]?.region?.regionId ?? 0;
+    await admin.addOperation({ kind: "split", regionId, splitKey: "m" });
+    await until("a leader on each store at home", async () => (await leaders()).join() === "1,1", 60_000);
+    const metrics = await (await fetch(`http://${pd.status}/metrics`)).text();
+    assert.match(metrics, /^rhea_pd_operations_total\{kind="plugin-bring-home",state="succeeded"\} [1-9]/m);
+    assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="late",failure="threw"\} [1-9]/m);
+    assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="unsafe",failure="refused"\} [1-9]/m);
+    assert.doesNotMatch(metrics, /kind="plugin-unsafe"/);
   });
 
   it("stop the start when one cannot be loaded", async () => {

@@ -1,6 +1,5 @@
 /** Revoked certificates on every API of real processes. */
 import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
@@ -12,12 +11,13 @@ import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError, callOnce, deferred, withGrpcPrefix, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
-import { createCa, issue } from "@rhea/operator";
 import { BackupMethods, CliMethods, KeyspaceMethods, KvMethods, PdMethods, toBytes } from "@rhea/proto";
 import { WatchRequest } from "@rhea/proto/etcd";
 import { grpcNet } from "@rhea/rpc";
+import { closersPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, launch, until, type Running } from "./harness/process.js";
+import { newTenantCa } from "./harness/tenant-ca.js";
 import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated, tlsFlags } from "./harness/tls-cluster.js";
 
 const WAIT_MS = 60_000;
@@ -34,11 +34,8 @@ type Pems = ReturnType<typeof pemsOf>;
 async function issueAll(cluster: TlsCluster, sinceMs: number) {
   const root = await cluster.certificate("admin", "root", CLUSTER_ID, sinceMs);
   const ada = await cluster.certificate("client", "ada", CLUSTER_ID, sinceMs);
-  const validity = { nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng };
-  const ca = await createCa({ name: "team", isNameExact: true, ...validity });
-  const { certPem, keyPem } = await issue({ ca, commonName: "root", dnsNames: [], usages: "client", ...validity });
-  const etcd = { ...pemsOf(root), cert: Buffer.from(certPem), key: Buffer.from(keyPem) };
-  return { root, ada, etcd, clientCas: { certificates: [new X509Certificate(ca.certPem).raw] } };
+  const { clientCas, client } = await newTenantCa("team");
+  return { root, ada, etcd: { ...pemsOf(root), ...client }, clientCas };
 }
 
 /** Overwrites a certificate, as the kubelet does with a mounted Secret. */
@@ -90,7 +87,7 @@ describe("a revoked certificate", function () {
   let old: Awaited<ReturnType<typeof issueAll>>, fresh: typeof old;
   let root: RheaClient;
   let gateway: Running;
-  const clients: RheaClient[] = [];
+  const closers = closersPerTest();
 
   const at = (file = "") => join(cluster.dataDir("files"), file);
   const mounted = (name: string) => ({ caFile: at("ca.crt"), certFile: at(`${name}.crt`), keyFile: at(`${name}.key`) });
@@ -105,8 +102,7 @@ describe("a revoked certificate", function () {
   const kill = (members: string[]) => Promise.all(members.map((name) => cluster.processes.get(name)!.stop("SIGKILL")));
 
   async function open(tls: TlsFiles): Promise<RheaClient> {
-    clients.push(await connect({ pd: [cluster.address(PD)], tls, timeoutMs: WAIT_MS }));
-    return clients.at(-1)!;
+    return closers.keep(await connect({ pd: [cluster.address(PD)], tls, timeoutMs: WAIT_MS }));
   }
 
   const rheactl = (tls: TlsFiles, line: string) => launch(PROGRAMS.rheactl, cluster.rheactlArgs(tls, line));
@@ -168,7 +164,7 @@ describe("a revoked certificate", function () {
   }
 
   beforeEach(async () => {
-    cluster = new TlsCluster();
+    cluster = closers.keep(new TlsCluster());
     for (const [i, address] of (await cluster.pickAddresses(STORES.length)).entries())
       cluster.flags[STORES[i]!] = ["--etcd.address", address];
     await (await cluster.open()).close();
@@ -184,11 +180,6 @@ describe("a revoked certificate", function () {
     install(old.ada, mounted("user-ada"));
     writeFileSync(at("users.json"), '[{ "name": "ada" }]');
     await startGateway();
-  });
-
-  afterEach(async () => {
-    for (const client of clients.splice(0)) await client.close();
-    await cluster.close();
   });
 
   it("is refused on open and new connections, for good, while the new one and other users work", async () => {

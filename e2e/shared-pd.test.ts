@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { RAFT_PORT_OFFSET, RheaError, callerUri, type TlsFiles } from "@rhea/common";
+import { RAFT_PORT_OFFSET, RheaError, callerUri, callOnce, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { createCa, issue } from "@rhea/operator";
@@ -65,22 +65,11 @@ describe("clusters that share a PD", function () {
     return running.said();
   };
   /** The code with which one call on a new connection ends. */
-  const tryCall = async (
-    tls: TlsFiles,
-    clusterId: number,
-    address = pdAddress,
-    method: object = PdMethods.GetStores,
-  ) => {
-    const channel = grpcNet({ tls }).connect(address);
-    try {
-      await channel.unary(method as typeof PdMethods.GetStores, { header: { clusterId } }, { timeoutMs: 30_000 });
-      return "ok";
-    } catch (error) {
-      return RheaError.from(error).code;
-    } finally {
-      channel.close();
-    }
-  };
+  const tryCall = (tls: TlsFiles, clusterId: number, address = pdAddress, method: object = PdMethods.GetStores) =>
+    callOnce(grpcNet({ tls }), address, method as typeof PdMethods.GetStores, { header: { clusterId } }, 30_000).then(
+      () => "ok",
+      (error: unknown) => RheaError.from(error).code,
+    );
   const isHeard = async (id: number) => (await kv(id).admin.stores())[0]?.connected === true;
 
   before(async () => {

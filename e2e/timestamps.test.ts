@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { timestampParts, type RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, closersPerTest } from "@rhea/testkit";
 import { HandCluster } from "./harness/hand-cluster.js";
-import { killAll, PROGRAMS, run, until } from "./harness/process.js";
+import { PROGRAMS, run, until } from "./harness/process.js";
 
 const KILLS = Number(process.env["RHEA_KILLS"] ?? 4);
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
@@ -39,20 +39,15 @@ function takeWith(clients: readonly RheaClient[]) {
 
 describe("timestamps of real processes", function () {
   this.timeout(120_000 + KILLS * 30_000);
-  const closing: { close(): Promise<void> }[] = [];
-  afterEach(async () => {
-    for (const one of closing.splice(0)) await one.close();
-    await killAll();
-  });
+  const closers = closersPerTest();
   const at = folderPerTest();
 
   it("rise across clients while leaders are killed, and over a restart of all members", async () => {
-    const cluster = new HandCluster(at("data"), "t", 3);
+    const cluster = closers.keep(new HandCluster(at("data"), "t", 3));
     const all = [...MEMBERS, "store-0"];
     await cluster.start(all, await cluster.pickAddresses());
     const pd = cluster.pdAddresses;
-    const clients = [await cluster.client(), await connect({ pd, timeoutMs: 30_000 })] as const;
-    closing.push(...clients);
+    const clients = [await cluster.client(), closers.keep(await connect({ pd, timeoutMs: 30_000 }))] as const;
     const { seen, stop } = takeWith(clients);
     const served = (calls = seen.calls + 40) => until("timestamps", async () => seen.calls > calls, 60_000);
     const leader = () =>

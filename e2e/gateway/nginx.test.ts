@@ -1,12 +1,11 @@
 /** The nginx example, in front of one gateway that is down and one that serves an embedded store. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { silentLogger } from "@rhea/common";
 import { listenOn } from "@rhea/common/env-node";
 import { embed } from "@rhea/embedded";
+import { folderPerSuite } from "@rhea/testkit";
 import { freeAddresses } from "../harness/hand-cluster.js";
 import { areInstalled } from "../harness/helm.js";
 import { startNginx, type Nginx } from "../harness/nginx.js";
@@ -20,7 +19,8 @@ const WATCHER = `
 
 describe("the gateway behind nginx (needs nginx)", function () {
   this.timeout(180_000);
-  let [folder, storeAddress, up, down] = ["", "", "", ""];
+  const folder = folderPerSuite();
+  let [storeAddress, up, down] = ["", "", ""];
   let store: Awaited<ReturnType<typeof embed>>;
   let gateway: Running;
   let nginx: Nginx;
@@ -31,7 +31,7 @@ describe("the gateway behind nginx (needs nginx)", function () {
   };
   const startStore = async () => {
     const serverAddress = { ip: "127.0.0.1", port: Number(storeAddress.split(":")[1]) };
-    const storeEngineOptions = { rocksDBOptions: { dbPath: join(folder, "store") }, serverAddress };
+    const storeEngineOptions = { rocksDBOptions: { dbPath: folder("store") }, serverAddress };
     store = await embed({ insecure: true, logger: silentLogger, storeEngineOptions });
   };
   const startGateway = async () => {
@@ -41,21 +41,19 @@ describe("the gateway behind nginx (needs nginx)", function () {
 
   before(async function () {
     if (!areInstalled("nginx")) this.skip();
-    folder = mkdtempSync(join(tmpdir(), "rhea-nginx-"));
     [storeAddress = "", up = "", down = ""] = await freeAddresses(3);
     await Promise.all([startStore(), startGateway()]);
     await until("the gateway is ready", async () => (await fetch(`http://${up}/readyz`)).ok);
   });
   // A new nginx sends its first request to the gateway that is down.
   beforeEach(async () => {
-    nginx = await startNginx(mkdtempSync(join(folder, "nginx-")), [down, up]);
+    nginx = await startNginx(mkdtempSync(folder("nginx-")), [down, up]);
   });
   afterEach(() => nginx.close());
   after(async () => {
-    if (folder === "") return;
+    if (storeAddress === "") return;
     await killAll();
     await store.close();
-    rmSync(folder, { recursive: true });
   });
 
   it("passes a long key and a large value unchanged to the gateway that is up", async () => {

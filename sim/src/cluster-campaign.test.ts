@@ -4,8 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { CLUSTER_SCENARIOS, runClusterSimulation, type ClusterScenario } from "./cluster/run-cluster-simulation.js";
-import { CAMPAIGN_TIMEOUT_MS, runPart } from "./env-node/campaign-process.js";
+import { CAMPAIGN_TIMEOUT_MS } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
+import { campaignRunner } from "./env-node/testing/campaigns.js";
+import { assertCounted } from "./env-node/testing/worlds.js";
 import type { SimulationReport } from "./world/store-simulation.js";
 
 const SEEDS = 12;
@@ -16,6 +18,8 @@ const SOMETIMES = [
 ];
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
+const replay = (seed: number, scenario: string) =>
+  `WORLD=${seed} SCENARIO=${scenario} npx mocha sim/src/cluster-campaign.test.ts`;
 const given = process.env["WORLD"];
 
 describe("cluster worlds", function () {
@@ -33,25 +37,12 @@ describe("cluster worlds", function () {
   });
 
   if (given !== undefined) return;
-  let abort: AbortController;
-
-  beforeEach(() => {
-    abort = new AbortController();
-  });
-
-  afterEach(() => {
-    abort.abort();
-  });
+  const runSeeds = campaignRunner("cluster", replay);
 
   it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, drains, node removals, quotas and node pools, lost volumes, and clusters whose claims are all deleted @long`, async () => {
     const reports: SimulationReport[] = [];
-    const findings: string[] = [];
-    const run = (scenario: ClusterScenario, from: number, count: number) =>
-      runPart("cluster", { from, count, step: 1, profile: scenario }, abort.signal, (report) => {
-        const replay = `WORLD=${report.seed} SCENARIO=${scenario} npx mocha sim/src/cluster-campaign.test.ts`;
-        if (report.failure !== undefined) findings.push(`${report.failure}\n  ${replay}`);
-        return void reports.push(report);
-      });
+    const run = async (profile: ClusterScenario, from: number, count: number) =>
+      reports.push(...(await runSeeds(from, count, { profile })));
     const runOthers = async (): Promise<void> => {
       for (const scenario of [
         "idleHour",
@@ -69,9 +60,8 @@ describe("cluster worlds", function () {
       await run("nodesReplaced", 1, 4);
     };
     await Promise.all([run("chaos", 2, SEEDS), runOthers()]);
-    assert(findings.length === 0, findings.join("\n"));
-    const missing = SOMETIMES.filter((name) => reports.every(({ faults }) => faults[name] === undefined));
-    assert.deepEqual(missing, [], "these never happened in the whole campaign");
+    const counts = reports.map(({ faults }) => faults);
+    assertCounted(counts, SOMETIMES);
     assert(reports.reduce((sum, { completed }) => sum + completed, 0) > 50 * SEEDS, "clients got few answers");
   });
 });

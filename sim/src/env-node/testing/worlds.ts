@@ -10,10 +10,14 @@ interface Campaign {
   readonly run: Run;
   /** A range such as `1-8`, or one seed. */
   readonly seeds: string;
-  /** Counts that some world must have, or the campaign tests less than it says. One seed alone is exempt. */
+  /** Counts that some world must have, or the campaign tests less than it says. */
   readonly sometimes?: readonly string[];
-  /** The fewest acknowledged calls per world, on average. The same exemption applies. */
+  /** The fewest acknowledged calls per world, on average. */
   readonly minCompleted?: number;
+  /** The same for counts, by name. */
+  readonly minCounts?: Readonly<Record<string, number>>;
+  /** With fewer seeds than this, the worlds only have to hold. Default 2. */
+  readonly minSeeds?: number;
 }
 
 /** Runs a seed twice. It must hold, and give the same report. */
@@ -41,7 +45,7 @@ export function assertCounted(worlds: readonly SimulationReport["faults"][], nam
 
 /** `sample`: for a costly campaign, the seeds of a further test without the title's tag. */
 export function itHolds(title: string, campaign: Campaign & { readonly sample?: string }): void {
-  const { run, seeds, sample, sometimes = [], minCompleted = 0 } = campaign;
+  const { run, seeds, sample, sometimes = [], minCompleted = 0, minCounts = {}, minSeeds = 2 } = campaign;
   if (process.env["WORLD"] !== undefined) {
     itReplays(run, Number(process.env["WORLD"]));
     return;
@@ -50,16 +54,18 @@ export function itHolds(title: string, campaign: Campaign & { readonly sample?: 
   const [first = 1, last = first] = seeds.split("-").map(Number);
   assert.ok(first <= last, `"${seeds}" is no range of seeds, such as 1-8`);
   it(title, async () => {
-    const unseen = new Set(sometimes);
+    const worlds = [];
     let calls = 0;
     for (let seed = first; seed <= last; seed++) {
       const { failure, faults, completed } = await run(seed);
       assert.equal(failure, undefined, `${failure ?? ""}; replay this file with WORLD=${seed}`);
-      for (const name of Object.keys(faults)) unseen.delete(name);
+      worlds.push(faults);
       calls += completed;
     }
-    if (first === last) return;
-    assert.deepEqual([...unseen], [], "these never happened");
+    if (worlds.length < minSeeds) return;
+    const totals = assertCounted(worlds, sometimes);
+    for (const [name, minimum] of Object.entries(minCounts))
+      assert.ok((totals[name] ?? 0) >= minimum * worlds.length, `${name}: only ${totals[name] ?? 0} in seeds ${seeds}`);
     assert.ok(calls >= minCompleted * (last - first), `only ${calls} calls were acknowledged`);
   }).timeout(CAMPAIGN_TIMEOUT_MS + 120_000 * (last - first + 1));
 }

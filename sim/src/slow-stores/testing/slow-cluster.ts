@@ -5,6 +5,7 @@ import { toBytes } from "@rhea/proto";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
 import type { Request } from "../../keyspaces/model.js";
 import { encode } from "../../keyspaces/wire.js";
+import { finishCall } from "../../merges/merge-context.js";
 import { createSimContext } from "../../world/context.js";
 import { processEnvironment } from "../../world/process-environment.js";
 import type { SimStore } from "../../world/sim-store.js";
@@ -62,14 +63,8 @@ export class SlowCluster {
   }
 
   /** Advances time until the promise settles. */
-  async finish<T>(promise: Promise<T>): Promise<T> {
-    const state = { isSettled: false };
-    void Promise.allSettled([promise]).then(() => (state.isSettled = true));
-    for (let waitedMs = 0; !state.isSettled; waitedMs += 20) {
-      assert.ok(waitedMs < 60_000, "a call hangs");
-      await this.run(20);
-    }
-    return promise;
+  finish<T>(promise: Promise<T>): Promise<T> {
+    return finishCall(this.sim, 60_000, promise).finally(() => assert.deepEqual(this.sim.violations, []));
   }
 
   /** Returns a function that ends the fault. */

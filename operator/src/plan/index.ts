@@ -26,6 +26,7 @@ export type {
 export { EXIT_DISK_LOST } from "./member-state.js";
 export { describeBlocked } from "./conditions.js";
 export { isStart } from "./priority.js";
+export { nextTryOf } from "./processes.js";
 export { hasLeft } from "./store-health.js";
 export { FRESH_POLL_MS, START_GRACE_MS } from "./member-state.js";
 export { describeSlowStores } from "./slow-stores.js";

@@ -221,7 +221,7 @@ function restartUnresponsive(context: Context): PlanPart {
 }
 
 /** Restart backoff: none after the first exit, then 1, 2, 4 ... 30 s. */
-function nextTryOf(process: ProcessState): number {
+export function nextTryOf(process: ProcessState): number {
   if (process.kind !== "exited" || process.failures <= 1) return 0;
   return process.atMs + backoffMs(BACKOFF, process.failures - 2);
 }

@@ -1,5 +1,6 @@
 import { setTimeout } from "node:timers/promises";
-import { RheaError } from "@rhea/common";
+import { RheaError, backoffMs } from "@rhea/common";
+import { nodeRng } from "@rhea/common/env-node";
 
 export interface RetryOptions {
   readonly signal?: AbortSignal | undefined;
@@ -20,14 +21,15 @@ const RETRY_WINDOW_MS = 30_000;
  */
 export async function withRetries<T>(
   action: string,
-  { signal, backoffMs = 100 }: RetryOptions,
+  { signal, backoffMs: firstMs = 100 }: RetryOptions,
   attempt: () => Promise<T>,
 ): Promise<T> {
   let deadline: number | undefined;
   for (let attempts = 1; ; attempts++) {
     try {
       signal?.throwIfAborted();
-      if (attempts > 1) await setTimeout(backoffMs * 2 ** (attempts - 2) * (1 - Math.random() / 2), null, { signal });
+      if (attempts > 1)
+        await setTimeout(backoffMs({ firstMs, maxMs: Infinity }, attempts - 2, nodeRng), null, { signal });
       return await attempt();
     } catch (cause) {
       if (signal?.aborted) throw new RheaError("CANCELLED", `cannot ${action}: cancelled`, { cause });

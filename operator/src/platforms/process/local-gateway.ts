@@ -8,12 +8,12 @@ import { get } from "node:http";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import type { DesiredCluster } from "../../api/index.js";
+import { nextTryOf } from "../../plan/index.js";
 import type { Platform } from "./platform.js";
 import { localAddress } from "./ports.js";
 
 const PROBE_TIMEOUT_MS = 500;
 const MAX_START_MS = 30_000;
-const MAX_BACKOFF_MS = 30_000;
 
 export class LocalGateway {
   /** Whether Ready should wait for the gateway. It never waits for one that has failed. */
@@ -55,12 +55,9 @@ export class LocalGateway {
       if (process.outdated === undefined) return;
       this.#onEvent(`restarting the HTTP gateway: ${process.outdated}`);
       await platform.stopGateway();
-    } else if (process.kind === "exited") {
-      const backoffMs = Math.min(MAX_BACKOFF_MS, 500 * (2 ** (process.failures - 1) - 1));
-      if (nodeClock.monotonicMs() - process.atMs < backoffMs) {
-        this.problems = [`the HTTP gateway has failed ${process.failures} times: see its log`];
-        return;
-      }
+    } else if (process.kind === "exited" && nodeClock.monotonicMs() < nextTryOf(process)) {
+      this.problems = [`the HTTP gateway has failed ${process.failures} times: see its log`];
+      return;
     }
     // Wait for a running store, because PD and the stores have their ports only by then.
     if (!platform.state.stores.some(({ name }) => platform.supervisor.state(name).kind === "running")) return;

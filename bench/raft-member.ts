@@ -69,28 +69,6 @@ async function propose(request: LoadRequest): Promise<LoadResponse> {
     }
   });
   onApplied = undefined;
-  return answer(latencies, beginMs);
-}
-
-/** Runs `outstanding` loops that each wait for a ReadIndex and begin the next. */
-async function read({ group, outstanding, seconds }: LoadRequest): Promise<LoadResponse> {
-  const node = nodeOf(group);
-  const latencies = new Latencies();
-  const beginMs = performance.now();
-  const endMs = beginMs + seconds * 1_000;
-  const loop = async (): Promise<void> => {
-    for (let startMs = beginMs; startMs < endMs;) {
-      await node.readIndex();
-      const nowMs = performance.now();
-      latencies.add(nowMs - startMs);
-      startMs = nowMs;
-    }
-  };
-  await Promise.all(Array.from({ length: outstanding }, loop));
-  return answer(latencies, beginMs);
-}
-
-function answer(latencies: Latencies, beginMs: number): LoadResponse {
   return {
     operations: latencies.count,
     seconds: (performance.now() - beginMs) / 1_000,
@@ -119,13 +97,12 @@ const calls: MemberCalls = {
     await node.readIndex();
   },
   propose,
-  read,
   async usage() {
     const { host, log } = opened();
     const { user, system } = process.cpuUsage();
-    const { turns, messagesSent, readIndexRounds: readRounds, leaders } = host.stats();
+    const { turns, messagesSent, leaders } = host.stats();
     const { syncs, syncSeconds } = log.stats();
-    return { cpuMicroseconds: user + system, turns, syncs, syncSeconds, messagesSent, readRounds, leaders };
+    return { cpuMicroseconds: user + system, turns, syncs, syncSeconds, messagesSent, leaders };
   },
   async group(group) {
     const { leader, lastIndex, applied } = nodeOf(group).status();

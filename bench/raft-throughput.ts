@@ -21,8 +21,8 @@ const cluster = await RaftCluster.start(settings.profile);
 try {
   await makeLoadedGroup(cluster);
   const warmUp = settings.quick ? 1 : WARM_UP_SECONDS;
-  await measure(cluster, 1, "propose", { outstanding, valueBytes, seconds: warmUp });
-  const result = await measure(cluster, 1, "propose", { outstanding, valueBytes, seconds });
+  await measure(cluster, { outstanding, valueBytes, seconds: warmUp });
+  const result = await measure(cluster, { outstanding, valueBytes, seconds });
   const { operations, used, p50Ms, p99Ms, cpuPerOperation } = result;
   const name = `entries of ${valueBytes} bytes, ${outstanding} at a time`;
   row({ name, unit: "/s", measured: operations / result.seconds, goal: GOAL_PER_SECOND, better: "more" });

@@ -17,11 +17,9 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   failover: () => import("./failover.js"),
   "slow-store": () => import("./slow-store.js"),
   locks: () => import("./locks.js"),
-  commands: () => import("./commands.js"),
   scale: () => import("./scale.js"),
   scan: () => import("./scan.js"),
   age: () => import("./age.js"),
-  timestamps: () => import("./timestamps.js"),
   transactions: () => import("./transactions.js"),
   regions: () => import("./regions.js"),
   snapshot: () => import("./snapshot.js"),
@@ -32,13 +30,10 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   migration: () => import("./migration.js"),
   gateway: () => import("./gateway.js"),
   tenants: () => import("./tenants.js"),
-  dashboard: () => import("./dashboard.js"),
   backup: () => import("./backup.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
-  "raft-read-index": () => import("./raft-read-index.js"),
   "raft-idle": () => import("./raft-idle.js"),
   "raft-failover": () => import("./raft-failover.js"),
-  "raft-log-open": () => import("./raft-log-open.js"),
 };
 
 const given = process.argv[2];

@@ -17,15 +17,10 @@ export async function makeLoadedGroup(cluster: RaftCluster): Promise<void> {
   await cluster.member(1).call("lead", LOADED_GROUP);
 }
 
-/** Runs a load on one member. */
-export async function measure(
-  cluster: RaftCluster,
-  storeId: number,
-  kind: "propose" | "read",
-  request: Omit<LoadRequest, "group">,
-): Promise<Measured> {
+/** Runs a load on the leader. */
+export async function measure(cluster: RaftCluster, request: Omit<LoadRequest, "group">): Promise<Measured> {
   const before = await cluster.callAll("usage");
-  const done = await cluster.member(storeId).call(kind, { group: LOADED_GROUP, ...request });
+  const done = await cluster.member(1).call("propose", { group: LOADED_GROUP, ...request });
   const after = await cluster.callAll("usage");
   const used = new Map(after.map((each, i) => [i + 1, difference(each, before[i])]));
   const cpu = [...used.values()].reduce((sum, { cpuMicroseconds }) => sum + cpuMicroseconds, 0);
@@ -49,7 +44,6 @@ function difference(after: UsageResponse, before: UsageResponse | undefined): Us
     syncs: after.syncs - before.syncs,
     syncSeconds: after.syncSeconds - before.syncSeconds,
     messagesSent: after.messagesSent - before.messagesSent,
-    readRounds: after.readRounds - before.readRounds,
     leaders: after.leaders,
   };
 }

@@ -25,7 +25,7 @@ export interface GroupsRequest {
   readonly count: number;
 }
 
-/** A closed loop of proposals or reads on one group, run inside the member. */
+/** A closed loop of proposals on one group, run inside the member. */
 export interface LoadRequest {
   readonly group: number;
   readonly outstanding: number;
@@ -45,7 +45,6 @@ export interface UsageResponse {
   readonly syncs: number;
   readonly syncSeconds: number;
   readonly messagesSent: number;
-  readonly readRounds: number;
   readonly leaders: number;
 }
 
@@ -65,7 +64,6 @@ export interface MemberCalls {
   readonly campaign: (request: GroupsRequest) => Promise<void>;
   readonly lead: (group: number) => Promise<void>;
   readonly propose: (request: LoadRequest) => Promise<LoadResponse>;
-  readonly read: (request: LoadRequest) => Promise<LoadResponse>;
   readonly usage: () => Promise<UsageResponse>;
   readonly group: (group: number) => Promise<GroupResponse>;
   readonly close: () => Promise<void>;

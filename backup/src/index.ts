@@ -11,6 +11,7 @@ export type {
   Repository,
   RestorePoint,
 } from "./repository/restore-point.js";
+export { MAX_INTERVAL_MS } from "./repository/restore-point.js";
 export { memoryObjectStore } from "./objects/memory-store.js";
 export { objectCodec, type ObjectCodec } from "./objects/object-codec.js";
 export { BackupAgent } from "./agent/agent.js";

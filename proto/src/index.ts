@@ -113,7 +113,13 @@ export { ROW_KINDS, rowPrefixes, type RowPrefix } from "./row-kinds.js";
 export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
-export { STORE_REPORT_MS } from "./report-interval.js";
+export {
+  CUT_IDLE_SECONDS,
+  LAST_POINT_WAIT_MS,
+  PD_MEMBER_ACTIVE_MS,
+  STORE_RECONNECT_MS,
+  STORE_REPORT_MS,
+} from "./timing.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
 export { STANDBY_CALLS, standbyCallsOf, type StandbyCalls, type StoredRow } from "./standby-calls.js";
 export { NOT_PRIMARY, STANDBY_GATE } from "./standby.js";

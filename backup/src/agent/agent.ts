@@ -3,8 +3,8 @@
  * backup followed by increments. Three loops run concurrently, so that neither PD nor maintenance delays a restore
  * point.
  */
-import { RheaError, type Environment } from "@rhea/common";
-import { BACKUP_PACKS_LEVEL } from "@rhea/proto";
+import { RheaError, backoffMs, type Environment } from "@rhea/common";
+import { BACKUP_PACKS_LEVEL, LAST_POINT_WAIT_MS } from "@rhea/proto";
 import { compactRepository } from "../repository/compaction.js";
 import type { Manifest } from "../repository/manifest.js";
 import { entryNamed, parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
@@ -26,14 +26,12 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const VERIFY_INTERVAL_MS = 6 * HOUR_MS;
 const FULL_VERIFY_INTERVAL_MS = 7 * DAY_MS;
-const MAX_BASE_BACKOFF_MS = 6 * HOUR_MS;
+const BASE_BACKOFF = { firstMs: 60_000, maxMs: 6 * HOUR_MS };
 const SUMMARY_INTERVAL_MS = 6 * HOUR_MS;
 /** An hour, at the default interval. */
 const ROUNDS_PER_PACKING = 720;
 const MAINTENANCE_POLL_MS = 1_000;
 const MAINTENANCE_RETRY_MS = 60_000;
-/** Must stay below the operator's `STOP_GRACE_MS` for local jobs, after which it kills the agent. */
-const LAST_POINT_WAIT_MS = 10_000;
 const METADATA_WAIT_MS = 3_000;
 /** A restore keeps a reference to each change block in memory, so a chain with more gets a new base early. */
 const MAX_CHANGE_BLOCKS = 1_000_000;
@@ -322,8 +320,7 @@ export class BackupAgent {
       this.#damage = { chain: entry.chain, count: count + 1 };
       this.#nextWriter = undefined; // it may have reused the damaged object
       // Backs off, so that a destination which damages every base is not filled with them.
-      this.#dueMs.base =
-        env.clock.monotonicMs() + Math.min(MAX_BASE_BACKOFF_MS, (2 ** count - 1) * MAINTENANCE_RETRY_MS);
+      this.#dueMs.base = env.clock.monotonicMs() + backoffMs(BASE_BACKOFF, count) - BASE_BACKOFF.firstMs;
       this.#dueMs.retention = 0;
       throw thrown;
     }

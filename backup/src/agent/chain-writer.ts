@@ -22,7 +22,12 @@ import {
 } from "../repository/names.js";
 import { RangeMap } from "../repository/range-map.js";
 import { objectRef } from "../repository/read-blocks.js";
-import type { ClusterMetadata, Repository } from "../repository/restore-point.js";
+import {
+  MAX_INTERVAL_MS,
+  MAX_POINT_GAP_MS,
+  type ClusterMetadata,
+  type Repository,
+} from "../repository/restore-point.js";
 import { WRITER_GRACE_MS } from "../repository/retention.js";
 import { BlockPacker } from "./block-packer.js";
 import { MAX_CLOCK_STEP_MS, agreedTime } from "./cluster-clock.js";
@@ -31,11 +36,7 @@ import { behindError, findOrigin, isBehind, newestManifest } from "./history.js"
 import { planRegion, type RegionPlan } from "./plan-region.js";
 import { UploadQueue } from "./upload-queue.js";
 
-/**
- * With one round's interval added, it must not exceed `MAX_POINT_GAP_MS`. A new cluster takes a longer silence to mean
- * that this one has stopped archiving.
- */
-const IDLE_MANIFEST_INTERVAL_MS = 60_000;
+const IDLE_MANIFEST_INTERVAL_MS = MAX_POINT_GAP_MS - MAX_INTERVAL_MS;
 
 /** A chain as of its manifest `last`. Later rounds update `ranges` in place, so only the newest state is valid. */
 export interface ChainState {

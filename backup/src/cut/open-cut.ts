@@ -1,13 +1,12 @@
 /** Reads a consistent cut (a cluster-wide snapshot) from the stores that have pinned it. */
 import { RheaError, type Environment } from "@rhea/common";
-import { BackupMethods } from "@rhea/proto";
+import { BackupMethods, CUT_IDLE_SECONDS } from "@rhea/proto";
 import { blockFetcher } from "./block-fetcher.js";
 import type { Cut, CutRegion, RowBlock } from "./cut.js";
 import type { StoreConnection } from "./store-connections.js";
 
 const CALL_TIMEOUT_MS = 1_000;
-/** Must stay well below `MAX_IDLE_SECONDS`, after which a store closes an unused cut. */
-const KEEPALIVE_MS = 10_000;
+const KEEPALIVE_MS = (CUT_IDLE_SECONDS * 1_000) / 6;
 
 /**
  * `storeIds` maps each region's ID to the store that has pinned it. The caller must `close` the cut, or the stores keep

@@ -9,10 +9,12 @@ import type { ObjectCodec } from "../objects/object-codec.js";
 import type { ObjectStore } from "../objects/object-store.js";
 
 /**
- * A running agent archives at least this often, even if the cluster is idle. It must cover `IDLE_MANIFEST_INTERVAL_MS`
- * plus the longest `--interval`, because a new cluster takes a longer silence to mean that its predecessor has stopped.
+ * A running agent archives at least this often, even if the cluster is idle. A new cluster takes a longer silence to
+ * mean that its predecessor has stopped.
  */
 export const MAX_POINT_GAP_MS = 120_000;
+/** The longest time between rounds. Stores stop tracking changes when they see no agent for a few minutes. */
+export const MAX_INTERVAL_MS = 60_000;
 
 export interface Repository {
   readonly store: ObjectStore;

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
-import { SiteAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
+import { MAX_INTERVAL_MS, SiteAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError, type Logger } from "@rhea/common";
 import { createLogger, withDualStack } from "@rhea/common/env-node";
@@ -24,11 +24,7 @@ const STOP_GRACE_MS = 1_000;
 /** A call to all regions has an operation for each. */
 const MAX_OUTSTANDING = 1_000_000;
 const KEEP_ALIVE_MS = 3_600_000;
-/**
- * Stores stop tracking changes when they see no agent for a few minutes. `MAX_POINT_GAP_MS`, after which an agent
- * counts as stopped, also relies on this maximum.
- */
-const INTERVAL_LIMITS = { minMs: 100, maxMs: 60_000 };
+const INTERVAL_LIMITS = { minMs: 100, maxMs: MAX_INTERVAL_MS };
 
 interface RunFlags extends RepositoryFlags {
   readonly to: string;

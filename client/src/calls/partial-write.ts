@@ -72,7 +72,6 @@ export class PartialWriteError extends RheaError {
         cause: first,
       },
     );
-    // Must equal the class name, by which `instanceof` recognizes errors from another copy of the package.
     this.name = "PartialWriteError";
     this.failures = parts;
     this.outcome = typeof outcome === "number" ? { applied: [], notApplied: [], unknown: [] } : outcome;

@@ -31,7 +31,6 @@ export interface LockContext {
 export class InvalidLockAcquirerError extends RheaError {
   constructor(message: string, cause?: RheaError) {
     super("INVALID_LOCK_ACQUIRER", message, { cause });
-    // Must equal the class name, by which `instanceof` recognizes errors from another copy of the package.
     this.name = "InvalidLockAcquirerError";
   }
 }

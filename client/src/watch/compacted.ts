@@ -15,7 +15,6 @@ export class CompactedError extends RheaError {
       "the stores no longer keep them (changelog.keepMs, changelog.maxBytes), or kept no previous values then, " +
       "or a large deleteRange gave no events";
     super("COMPACTED", `watch: changes after its position are gone: ${why}; start a new watch and read the keys again`);
-    // Must equal the class name, by which `instanceof` recognizes errors from another copy of the package.
     this.name = "CompactedError";
     this.oldest = oldest;
   }

@@ -13,11 +13,8 @@ import { STEP_KEYS, perform, waitFor, type Work } from "../work.js";
 
 /** A new leader expires nothing for this long, which covers an ordinary election. */
 const GRACE_MS = 3_000;
-/**
- * This long without a known leader counts as an outage. So does a restart or a pause of the store. It is measured
- * between ticks, so it must exceed an idle replica's tick interval (replica.ts).
- */
-const OUTAGE_MS = 2_000;
+/** This long without a known leader counts as an outage. So does a restart or a pause of the store. */
+export const OUTAGE_MS = 2_000;
 /** After this long, a follower assumes that the leader has renewed the leases, or that the outage was only its own. */
 const FOLLOWER_WAIT_MS = 5_000;
 /** Expiry waits this long after the last report of delayed renewals. Go's client takes 500 ms to reopen a stream. */

@@ -28,12 +28,10 @@ import type { Passwords } from "./passwords.js";
 import { COST_MS, Proposal, Proposals } from "./proposals.js";
 import { LEADERLESS_MS, ReplicaHealth } from "./replica-health.js";
 import { LeaderTasks } from "./leader-tasks.js";
+import { OUTAGE_MS } from "./lease-expiry.js";
 
-/**
- * The tick interval of a replica without calls, leases or new entries. It must stay well below `OUTAGE_MS` in
- * lease-expiry.ts, which takes a longer gap between ticks for an outage.
- */
-const IDLE_TICK_MS = 1_000;
+/** The tick interval of a replica without calls, leases or new entries. A long gap counts as an outage. */
+const IDLE_TICK_MS = OUTAGE_MS / 2;
 /** Estimated CPU time of reading a batch of rows, which the scheduler cannot measure. */
 const SCAN_COST_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 

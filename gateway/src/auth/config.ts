@@ -1,5 +1,8 @@
 import { MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
 
+/** The longest time after which a watch checks its login again. */
+export const MAX_LOGIN_CHECK_MS = 60_000;
+
 /**
  * The gateway's settings for TLS and logins. No key may have a default: a value for any of them turns TLS on
  * (create-authenticator.ts).

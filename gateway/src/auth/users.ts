@@ -15,10 +15,11 @@ import { Ajv } from "ajv";
 import { Problem } from "../http/problem.js";
 import type { Login } from "./authenticator.js";
 import { UserRevocation } from "./user-revocation.js";
+import { MAX_LOGIN_CHECK_MS } from "./config.js";
 
 const RELOAD_MS = 1_000;
-/** Must be at least the maximum of the setting `heartbeatMs`, at which watches check their login. */
-const CLOSE_DELAY_MS = 60_000;
+/** A removed user's client stays open until its watches have checked their login. */
+const CLOSE_DELAY_MS = MAX_LOGIN_CHECK_MS;
 const ACCOUNT = Type.Object({ namespace: Type.String(), name: Type.String() }, { additionalProperties: false });
 const USERS_FILE = Type.Array(
   Type.Object(

@@ -1,6 +1,6 @@
 /** The settings of `rhea-gateway`. */
 import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigOf, type ConfigSchema } from "@rhea/common";
-import { AUTH_CONFIG } from "../auth/config.js";
+import { AUTH_CONFIG, MAX_LOGIN_CHECK_MS } from "../auth/config.js";
 
 /** Every key of `rhea-gateway`, for `loadConfig`. */
 export const GATEWAY_CONFIG = {
@@ -42,13 +42,11 @@ export const GATEWAY_CONFIG = {
     max: 600_000,
     doc: "time for a caller to send a request, and how long it may stop reading a response",
   },
-  // The maximum must not exceed CLOSE_DELAY_MS in auth/users.ts, or a removed user's client could close before its
-  // watches have checked their login.
   heartbeatMs: {
     type: "integer",
     default: 10_000,
     min: 100,
-    max: 60_000,
+    max: MAX_LOGIN_CHECK_MS,
     doc: "how often a watch sends its position and checks its login",
   },
   maxConnections: {

@@ -2,6 +2,7 @@
  * Classifies the health of each placement driver (PD) member for the planner, from the platform's record and the PD
  * leader's view.
  */
+import { PD_MEMBER_ACTIVE_MS } from "@rhea/proto";
 import type { DesiredCluster } from "../api/resolve.js";
 import {
   START_GRACE_MS,
@@ -39,10 +40,8 @@ export interface ClassifiedPd {
   readonly health: PdHealth;
 }
 
-/**
- * PD's leader reports a member as healthy for 3 s after its last message, and Kubernetes rounds start times to seconds.
- */
-const EARLIER_RUN_MS = 4_000;
+/** How long PD may report the health of a member's earlier run. Kubernetes rounds start times to seconds. */
+const EARLIER_RUN_MS = PD_MEMBER_ACTIVE_MS + 1_000;
 
 /** Whether the health that PD reports for a member may date from before its restart. */
 export function isHealthStale({ process }: PdRecord, { ageMs }: PdView, now: number): boolean {

@@ -1,12 +1,7 @@
 /** The next change of PD's membership: at most one at a time, and never one that would lose the quorum. Pure. */
+import { PD_MEMBER_ACTIVE_MS } from "@rhea/proto";
 import type { GroupProgress } from "./member-group.js";
 import type { MemberRecord, MemberState } from "./member.js";
-
-/**
- * A voter that was not heard from for this long (ms) does not count as live. It also decides the health that PD
- * reports, so EARLIER_RUN_MS in operator/src/plan/pd-health.ts must exceed it.
- */
-const ACTIVE_TIMEOUT_MS = 3_000;
 
 /** One change. */
 export type MemberStep =
@@ -20,7 +15,7 @@ export type MemberStep =
 
 /** Whether the leader has heard from a peer recently. */
 export function isRecentlyActive({ silentMs }: GroupProgress): boolean {
-  return silentMs < ACTIVE_TIMEOUT_MS;
+  return silentMs < PD_MEMBER_ACTIVE_MS;
 }
 
 /** Explains why removing a member would leave no live quorum. Undefined if the removal is safe. */

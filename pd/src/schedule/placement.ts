@@ -24,6 +24,8 @@ const FULL_RATIO = 0.05;
 const FULL_BYTES = 1024 ** 3;
 /** Below this disk usage, stores are ranked by data size alone. */
 export const AMPLE_SPACE_RATIO = 0.7;
+/** Peers move off a disk above this usage. The gap to the ratio above keeps them from moving back and forth. */
+export const LOW_SPACE_RATIO = 0.8;
 /** Stores named in a reason. */
 const MAX_LISTED_REFUSALS = 8;
 

@@ -4,6 +4,7 @@
  */
 import { RheaError } from "@rhea/common";
 import {
+  STORE_RECONNECT_MS,
   StoreState,
   type AnnounceStoreRequest,
   type CommitRecoveryRequest,
@@ -14,11 +15,10 @@ import { identityFromProto, pinsFromProto, storeToPublicProto, type StoreIdentit
 import { ID_MARGIN, type RebuildPlan } from "../rebuild/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { undoRetirement } from "./stale-store.js";
-import { RECONNECT_MS } from "./region-health.js";
 
 /**
- * Notes the address of a store that cannot register, in memory only. The store must repeat this within `RECONNECT_MS`
- * to stay listed. An announcement that contradicts a registered identity is ignored.
+ * Notes the address of a store that cannot register, in memory only. The store must repeat this within
+ * `STORE_RECONNECT_MS` to stay listed. An announcement that contradicts a registered identity is ignored.
  */
 export async function announceStore(coordinator: Coordinator, request: AnnounceStoreRequest): Promise<RecoveryAckInit> {
   if (request.store === null) throw new RheaError("INVALID_ARGUMENT", "AnnounceStore: store is missing");
@@ -27,7 +27,7 @@ export async function announceStore(coordinator: Coordinator, request: AnnounceS
   // If no store can register, an empty PD has no other sign that its records are lost.
   if (!loss.isLost && !coordinator.isBootstrapped) await loss.admit(store, false);
   const atMs = coordinator.nowMs();
-  for (const [id, earlier] of loss.announced) if (atMs - earlier.atMs > RECONNECT_MS) loss.announced.delete(id);
+  for (const [id, earlier] of loss.announced) if (atMs - earlier.atMs > STORE_RECONNECT_MS) loss.announced.delete(id);
   const known = cluster.stores.get(store.storeId);
   if (known === undefined || (known.uuid === store.uuid && known.name === store.name))
     loss.announced.set(store.storeId, { store, atMs });
@@ -37,7 +37,7 @@ export async function announceStore(coordinator: Coordinator, request: AnnounceS
 /** Lists every store that PD knows of, registered or not, at its latest address. */
 export function locateStores(coordinator: Coordinator): LocateStoresResponseInit {
   const { cluster, loss } = coordinator;
-  const announced = [...loss.announced.values()].filter(({ atMs }) => coordinator.nowMs() - atMs <= RECONNECT_MS);
+  const announced = [...loss.announced.values()].filter(({ atMs }) => coordinator.nowMs() - atMs <= STORE_RECONNECT_MS);
   const connected = [
     ...announced.map(({ store }) => store),
     ...loss.storeReports.stores(),

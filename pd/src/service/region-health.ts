@@ -1,5 +1,6 @@
 /** Computes a region's health for ScanRegions, which the operator checks before it disrupts a store. Pure. */
 import {
+  STORE_RECONNECT_MS,
   isLowOnSpace,
   type FollowerReads,
   type FollowerReadsInit,
@@ -17,12 +18,6 @@ import {
   type RegionView,
 } from "../cluster/index.js";
 
-/**
- * A disconnected store counts as up for this long after its last heartbeat, since it may be reconnecting. It is also
- * how long an AnnounceStore call keeps a store listed, so it must be well above `ANNOUNCE_MS` in
- * store/src/process/recovery-port.ts.
- */
-export const RECONNECT_MS = 3000;
 /** What `reported_ms_ago` says when no leader has reported to this PD leader. */
 const NEVER_MS = 2 ** 32;
 
@@ -76,7 +71,7 @@ function followerReads(regionId: number, storeId: number, view: ClusterView, now
 function isDown(storeId: number, view: ClusterView, nowMs: number): boolean {
   const store = view.stores.get(storeId);
   if (store === undefined || storeHealth(store, nowMs, view.settings) !== "up") return true;
-  return !store.isConnected && nowMs - store.lastHeartbeatMs > RECONNECT_MS;
+  return !store.isConnected && nowMs - store.lastHeartbeatMs > STORE_RECONNECT_MS;
 }
 
 function hasFault(region: RegionView, peer: { peerId: number; storeId: number }, view: ClusterView): boolean {

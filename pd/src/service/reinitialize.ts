@@ -4,6 +4,7 @@
  */
 import { RheaError } from "@rhea/common";
 import type { BeginAnewRequest, BeginAnewResponseInit } from "@rhea/proto";
+import { STORE_RECONNECT_MS } from "@rhea/proto";
 import {
   describeRegion,
   identityFromProto,
@@ -16,7 +17,6 @@ import { isLivePeer, checkRemovalQuorum } from "../operations/index.js";
 import { unknownPeerRisk } from "../schedule/index.js";
 import { DRAIN_ORIGIN, retireStaleStore } from "./stale-store.js";
 import type { Coordinator } from "./coordinator.js";
-import { RECONNECT_MS } from "./region-health.js";
 
 /**
  * If the store may reinitialize, its old id is marked lost: its peers are replaced, and it then becomes a tombstone.
@@ -68,7 +68,7 @@ function requireSoleProcess(identity: StoreIdentity, known: StoreView, connected
  */
 function whyNeeded({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, nowMs: number): string {
   // A process with the current disk may be reconnecting. If it arrives later, the decision is reverted.
-  if (nowMs - lastHeartbeatMs < RECONNECT_MS) return `PD heard from store ${storeId} a moment ago`;
+  if (nowMs - lastHeartbeatMs < STORE_RECONNECT_MS) return `PD heard from store ${storeId} a moment ago`;
   const riskOptions = { mayGainPeer: false, wasBootstrapped: true, hasWaited: false, isForced: false };
   const blocker = unknownPeerRisk(storeId, view, riskOptions);
   if (blocker !== "") return blocker;

@@ -9,11 +9,10 @@ import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json
 
 const FILE = "lives.json";
 const VERSION = 1;
-/**
- * Recorded for a store that was declared lost. It must exceed `MAX_INCARNATION` in transport/handshake.ts, so that no
- * handshake can name it.
- */
-const BANNED: Life = { incarnation: 2 ** 33, bootNonce: new Uint8Array(0) };
+/** No real process restarts this often, so a handshake with a higher incarnation is invalid. */
+export const MAX_INCARNATION = 2 ** 32;
+/** Recorded for a store that was declared lost. No handshake can name it. */
+const BANNED: Life = { incarnation: 2 * MAX_INCARNATION, bootNonce: new Uint8Array(0) };
 
 /** The newest durable log frame (write batch) that a store reported, and the boot that reported it. */
 interface ReportedLog {

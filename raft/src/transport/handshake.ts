@@ -2,13 +2,11 @@
 import { RheaError, callerUri, type Caller } from "@rhea/common";
 import type { Handshake, HandshakeInit } from "@rhea/proto";
 import { MAX_NONCE_BYTES } from "../identity/boots.js";
-import { IncarnationRegistry } from "../identity/incarnation-registry.js";
+import { IncarnationRegistry, MAX_INCARNATION } from "../identity/incarnation-registry.js";
 
 /** Version of the messages between hosts. */
 const PROTOCOL_VERSION = 1;
 
-/** No real process restarts this often, so a higher incarnation is invalid. */
-const MAX_INCARNATION = 2 ** 32;
 /** No real log has this many frames, so a higher position is invalid. */
 const MAX_FRAME = 2 ** 48;
 

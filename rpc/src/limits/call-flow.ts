@@ -17,11 +17,8 @@ export const OWNER_BYTES = 16 << 20;
 export const ALL_BYTES = 64 << 20;
 /** Budget for unary responses that an owner has not read yet, per method. Services bound their own streams. */
 const OWNER_RESPONSE_BYTES = 8 << 20;
-/**
- * Open calls of one owner, by method. It must stay below `OWNER.open` in `call-limit.ts`, which closes the connection
- * instead of refusing one call.
- */
-const OWNER_CALLS = 2_048;
+/** Open calls of one owner, by method. A further call is refused. */
+export const OWNER_CALLS = 2_048;
 /** Rate limit per owner, since even an empty message costs CPU time. Any excess is carried into the next window. */
 const RATE_LIMIT = { messages: 1_000, ms: 40 } as const;
 /** Timeouts count ticks instead of elapsed time, so that a pause of this process does not expire them. */

@@ -7,14 +7,14 @@ import type { Server, Socket } from "node:net";
 import { InvariantError } from "@rhea/common";
 import { PROOF_HEADER } from "../auth/cluster-key.js";
 import { SessionEnd } from "../internals/session-end.js";
+import { OWNER_CALLS } from "./call-flow.js";
 import { ThrottledQueue } from "./throttled-queue.js";
 
 /**
  * Per owner, including refused and unknown calls: open calls, and per event-loop iteration, new calls and calls passed
- * to grpc-js. `open` must exceed `OWNER_CALLS` in `call-flow.ts`, so that a busy caller gets SERVER_BUSY before it
- * loses its connection.
+ * to grpc-js. A busy caller gets SERVER_BUSY before it loses its connection.
  */
-const OWNER = { open: 3_072, perIteration: 512, servedPerIteration: 16 } as const;
+const OWNER = { open: OWNER_CALLS + 1_024, perIteration: 512, servedPerIteration: 16 } as const;
 /**
  * Each connection may always start this many calls per iteration, so that many clients reconnecting together are not
  * taken for a flood.

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { RheaError, type RpcServer } from "@rhea/common";
-import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
+import { BackupMethods, CUT_IDLE_SECONDS, MAX_CUT_HOLD_MS } from "@rhea/proto";
 import type { HoldCutRequest, ReadCutRequest, ReadCutResponseInit, ReleaseCutResponseInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import { requireCluster } from "../base/protocol.js";
@@ -15,8 +15,6 @@ import { PinnedCut } from "./pinned-cut.js";
 import { rangesToRead } from "./read-blocks.js";
 import { WritePause } from "./write-pause.js";
 
-/** A snapshot keeps overwritten rows on disk, so an agent that is gone or stuck loses it after this time. */
-const MAX_IDLE_SECONDS = 60;
 const MAX_OPEN_CUTS = 16;
 
 interface OpenCut {
@@ -73,7 +71,7 @@ export class CutService {
   /** Call it once a second. */
   tick(): void {
     this.#context.trackingBudget.tick();
-    for (const [cutId, cut] of this.#cuts) if (++cut.idleSeconds > MAX_IDLE_SECONDS) void this.#drop(cutId);
+    for (const [cutId, cut] of this.#cuts) if (++cut.idleSeconds > CUT_IDLE_SECONDS) void this.#drop(cutId);
   }
 
   async close(): Promise<void> {
@@ -129,7 +127,7 @@ export class CutService {
   async #read(request: ReadCutRequest): Promise<ReadCutResponseInit> {
     const pinned = this.#touch(request.cutId)?.pinned;
     if (pinned === undefined) {
-      const why = `it restarted, or the cut was not read for ${MAX_IDLE_SECONDS} s`;
+      const why = `it restarted, or the cut was not read for ${CUT_IDLE_SECONDS} s`;
       throw new RheaError("NOT_FOUND", `store ${this.#options.storeId} no longer has the cut: ${why}; take a new one`);
     }
     try {

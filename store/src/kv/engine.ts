@@ -61,10 +61,7 @@ export interface KvSnapshot extends KvView, Pick<KvEngine, "prefetch"> {
 /** `high` is for reads that other work waits for, such as those of apply. */
 export type PrefetchPriority = "high" | "normal";
 
-/**
- * See {@link KvEngine.noteLargeRow}. Such rows are found in the key sample, so this must be at least its
- * `SAMPLE_BYTES`.
- */
+/** See {@link KvEngine.noteLargeRow}. The key sample has all such rows. */
 export const LARGE_ROW_BYTES = 128 << 10;
 
 /** An engine's disk use, in bytes after compression. It can be half a minute old. */

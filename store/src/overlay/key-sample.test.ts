@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { SAMPLE_RANGE } from "../format/keys.js";
+import { LARGE_ROW_BYTES } from "../kv/engine.js";
 import { createFakeKv, openOverlay } from "../testing/fake-kv.js";
 import { KeySample, sampledRanges, totalOf } from "./key-sample.js";
 
@@ -23,6 +24,12 @@ describe("the key sample", () => {
       assert.ok(stored < 1_600, `${stored} samples`);
     });
   }
+
+  it("has every row that the engine counts as large", () => {
+    const [sample, value] = [new KeySample({ put: () => undefined }), Buffer.alloc(LARGE_ROW_BYTES - 5)];
+    for (let n = 1_000; n < 2_000; n++) sample.update(`d${n}`, value);
+    assert.equal(sample.keysIn(ALL).length, 1_000);
+  });
 
   it("is loaded without what was deleted or damaged, and names the large rows to the engine", async () => {
     const kv = createFakeKv();

@@ -11,7 +11,7 @@ import { LARGE_ROW_BYTES, inSlices, type KvEngine } from "../kv/engine.js";
 import type { Overlay } from "./overlay.js";
 
 /** One row is selected for this many bytes, and every larger row. This and the hash are part of the stored format. */
-const SAMPLE_BYTES = 128 << 10;
+export const SAMPLE_BYTES = 128 << 10;
 /** Added to each row's size, so that tiny rows are selected often enough to count them. */
 const ROW_OVERHEAD_BYTES = 128;
 /** With fewer samples, the standard error is above an eighth. That is below 8 MiB, and below 65,536 keys. */
@@ -71,10 +71,7 @@ export class KeySample {
     }
   }
 
-  /**
-   * The size of a row if it is selected, and otherwise 0. Write admission relies on every row above 128 KiB being
-   * selected (`SMALL_ROW_BYTES` in `renew.ts`), and so does the prefetcher (`LARGE_ROW_BYTES`).
-   */
+  /** The size of a row if it is selected, as every row above {@link SAMPLE_BYTES} is, and otherwise 0. */
   bytesOf(key: string): number {
     return this.#sizes.get(key) ?? 0;
   }

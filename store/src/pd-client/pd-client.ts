@@ -69,7 +69,7 @@ const CHANGE_DELAY_MS = 10;
 const ROUND_MS = 250;
 /** Rounds between store statistics, when busy and when idle. */
 const STATS_ROUNDS_BUSY = 4;
-const STATS_ROUNDS_IDLE = STORE_REPORT_MS / ROUND_MS;
+const STATS_ROUNDS_IDLE = Math.floor(STORE_REPORT_MS / ROUND_MS);
 const FULL_ROUND_ROUNDS = 120;
 const RECONNECT_MS = 200;
 /**

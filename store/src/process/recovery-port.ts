@@ -4,7 +4,7 @@
  * announces its address to PD separately.
  */
 import { RheaError, openMemberPorts, type RpcServer } from "@rhea/common";
-import { PdMethods, ROLES_LEVEL } from "@rhea/proto";
+import { PdMethods, ROLES_LEVEL, STORE_RECONNECT_MS } from "@rhea/proto";
 import type { Identity } from "@rhea/raft";
 import type { StoreEngineOptions, StoreEnvironment } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -13,7 +13,7 @@ import type { RevocationCache } from "../pd-client/revocation-cache.js";
 import type { StoreConfig } from "./config.js";
 import type { RecoveryService } from "../recovery/recovery-service.js";
 
-const ANNOUNCE_MS = 500;
+const ANNOUNCE_MS = STORE_RECONNECT_MS / 6;
 const CALL_MS = 2_000;
 const GRACE_MS = 200;
 

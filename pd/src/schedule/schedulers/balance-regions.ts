@@ -24,16 +24,11 @@ import {
   storesWithSpace,
   scattering,
 } from "../balance-filters.js";
-import { mebibytes, storeScore, usedRatio } from "../placement.js";
+import { LOW_SPACE_RATIO, mebibytes, storeScore, usedRatio } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 
 /** Differences below this share of the larger store are left alone. */
 export const TOLERANCE_RATIO = 0.05;
-/**
- * Peers move off a disk above this usage. It must exceed `AMPLE_SPACE_RATIO`, up to which balancing fills a disk, or
- * peers would move back and forth.
- */
-const LOW_SPACE_RATIO = 0.8;
 
 interface Candidate {
   readonly region: RegionView;

@@ -16,11 +16,12 @@ import type { InstalledSnapshot } from "../apply.js";
 import { receiverTimeoutMs } from "./timeouts.js";
 import type { ChunkWriter } from "./chunk-writer.js";
 import type { StagedDone } from "./staged-slot.js";
+import { WINDOW } from "./transfer.js";
 
 export type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;
 
-/** Twice the sender's window. Beyond it, the stream is paused. */
-const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
+/** Beyond this, the stream is paused. */
+const MAX_QUEUED_BYTES = 2 * WINDOW.maxBytes;
 
 export interface IncomingSnapshotOptions {
   readonly groupId: number;

@@ -19,10 +19,9 @@ import { senderTimeoutMs } from "./timeouts.js";
 const CHUNK_BYTES = 256 * 1024;
 /**
  * The window of unacknowledged bytes. A broken connection loses them, so the window grows with what the connection has
- * carried. Even short-lived connections then resend little. `MAX_QUEUED_BYTES` in `incoming-snapshot.ts` must stay
- * above `maxBytes`, or the receiver pauses healthy streams.
+ * carried. Even short-lived connections then resend little.
  */
-const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, maxBytes: 4 * 1024 * 1024 };
+export const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, maxBytes: 4 * 1024 * 1024 };
 /** A connection counts as broken if a reply takes this long. */
 const REPLY_TIMEOUT_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */

@@ -2,12 +2,9 @@
 import { RheaError, prefixedLatin1, type ErrorCode } from "@rhea/common";
 import { CommandKind, RENEW_LEVEL, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
-import type { KeySample } from "../../overlay/key-sample.js";
+import { SAMPLE_BYTES, type KeySample } from "../../overlay/key-sample.js";
 import { checkKey } from "./checks.js";
 import { NOT_APPLIED, applied, type ApplyContext, type Decision, type View } from "./decision.js";
-
-/** The size sample has every larger row. */
-const SMALL_ROW_BYTES = 128 << 10;
 
 const dataKey = ({ key }: Command): string => prefixedLatin1(DATA, key);
 
@@ -52,6 +49,6 @@ export const isRenewal = ({ kind }: Command): boolean =>
 
 /** A renewal rewrites its row, so only that of a small row is exempt from the limits on written bytes. */
 export function isSmallRenewal(command: Command, sample: Pick<KeySample, "bytesOf">): boolean {
-  if (command.kind === CommandKind.CMD_RENEW) return sample.bytesOf(dataKey(command)) <= SMALL_ROW_BYTES;
+  if (command.kind === CommandKind.CMD_RENEW) return sample.bytesOf(dataKey(command)) <= SAMPLE_BYTES;
   return isRenewal(command);
 }

@@ -10,6 +10,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } 
 import { join, resolve, sep } from "node:path";
 import { backoffMs } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
+import { LAST_POINT_WAIT_MS } from "@rhea/proto";
 import { secretsOf, type SecretTexts } from "../../../api/index.js";
 import {
   argumentsOf,
@@ -25,8 +26,7 @@ import { localAddress, pickPort } from "../ports.js";
 import { Supervisor } from "../supervisor.js";
 import { startWatchdog } from "../watchdog.js";
 
-/** The agent takes up to ten seconds for its last point. */
-const STOP_GRACE_MS = 12_000;
+const STOP_GRACE_MS = LAST_POINT_WAIT_MS + 2_000;
 const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 
 interface Options {

@@ -1,4 +1,4 @@
-/** What `backup get`, `scan` and `history` share: their flags, and the point that those select. */
+/** What `backup get`, `scan`, `history` and `verify` share: their flags, and the point that those select. */
 import { parseAt, type HistoryDependencies, type PointSelector } from "@rhea/backup";
 import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
 import { keyspaceNameProblem, keyspaceRange } from "@rhea/proto";
@@ -29,6 +29,14 @@ export function rangeOfKey(key: string): KeyRange {
   return { start, end: `${start}\0` };
 }
 
+/** Opens `--from`, and reads the flags that select a point there. */
+export async function openSelection({ cli }: CommandContext, flags: ReadFlags) {
+  const clusterId = optionalNumber(flags.sourceCluster, "--source-cluster");
+  const repository = await openRepositoryStorage(cli, flags.from, flags);
+  const atMs = flags.at === undefined ? undefined : await parseAt(repository, flags.at, Date.now());
+  return { repository, selector: { atMs, id: flags.id, clusterId, clusterName: clusterNameOf(cli) } };
+}
+
 /** `range` has the keys to read, so that a point with gaps elsewhere will do. */
 export async function withReader<T>(
   context: CommandContext,
@@ -36,23 +44,15 @@ export async function withReader<T>(
   range: KeyRange,
   read: (reader: Reader) => Promise<T>,
 ): Promise<T> {
-  const { keyspace, at, id } = flags;
+  const { keyspace } = flags;
   const problem = keyspace === undefined ? undefined : keyspaceNameProblem(keyspace);
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
-  const clusterId = optionalNumber(flags.sourceCluster, "--source-cluster");
-  const repository = await openRepositoryStorage(context.cli, flags.from, flags);
-  const atMs = at === undefined ? undefined : await parseAt(repository, at, Date.now());
+  const { repository, selector } = await openSelection(context, flags);
   const progress = startProgress(context);
   return read({
     repository,
     progress,
-    selector: {
-      atMs,
-      id,
-      clusterId,
-      clusterName: clusterNameOf(context.cli),
-      covering: [keyspace === undefined ? range : keyspaceRange(keyspace)],
-    },
+    selector: { ...selector, covering: [keyspace === undefined ? range : keyspaceRange(keyspace)] },
     startPhase: (label, unit) => progressBar(context, progress, label, unit === "bytes" ? bytesText : String),
     onDamage: (damage) => progress.warn(`some points are left out: ${damage}`),
   }).finally(() => progress.clear());

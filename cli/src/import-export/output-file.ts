@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { open, realpath, rename, rm, stat, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
-import { RheaError } from "@rhea/common";
+import { RheaError, retry } from "@rhea/common";
 import { outputError } from "../output-error.js";
 
 type Producer = (append: (text: string | Uint8Array) => Promise<void>) => Promise<void>;
@@ -18,10 +18,7 @@ export async function withOutputFile(
   mayRestart?: (error: unknown) => boolean,
 ): Promise<void> {
   const replace = (file: string): Promise<void> =>
-    replaceFile(file, produce).catch((error: unknown) => {
-      if (mayRestart?.(error) === true) return replace(file);
-      throw error;
-    });
+    retry(() => replaceFile(file, produce), { isRetryable: (_, thrown) => mayRestart?.(thrown) === true });
   try {
     // If the path is unusable, opening it reports why.
     const existing = await stat(path).catch(() => undefined);

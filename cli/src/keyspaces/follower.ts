@@ -26,12 +26,12 @@ export const isFollowing = ({ state, follows }: KeyspaceInfo): boolean =>
 /** The last revision that the keyspace has in full. */
 export const replayedRevision = ({ replayed, revision }: KeyspaceInfo): number => replayed?.revision ?? revision;
 
-/** Resolves to etcd's newest revision. Rejects if the keyspace cannot be a copy of this etcd. */
-export async function requireSource(etcd: EtcdClient, info: KeyspaceInfo): Promise<number> {
+/** Rejects if the keyspace cannot be a copy of this etcd. */
+export async function requireSource(etcd: EtcdClient, info: KeyspaceInfo): Promise<void> {
   const { clusterId, revision } = await currentHeader(etcd);
   const refuse = (why: string) => new RheaError("OPERATION_REFUSED", `keyspace ${info.name} ${why}`);
   if (info.follows !== String(clusterId)) throw refuse("follows another etcd cluster: check --from");
-  if (revision >= info.revision) return revision;
+  if (revision >= info.revision) return;
   throw refuse(`is at revision ${info.revision}, but etcd went back to ${revision}: delete it and import it again`);
 }
 

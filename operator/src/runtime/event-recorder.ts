@@ -1,5 +1,5 @@
 /** Kubernetes Events: what `kubectl describe` shows at the end. */
-import { RheaError, TokenBucket, type Environment, type TimerHandle } from "@rhea/common";
+import { RheaError, TokenBucket, setBounded, type Environment, type TimerHandle } from "@rhea/common";
 import { defined } from "../defined.js";
 import { isKubeNotFound, RESOURCES, type KubeClient, type KubeEvent, type KubeObject } from "../kube/index.js";
 import { microTime } from "./kube-time.js";
@@ -145,14 +145,9 @@ export class EventRecorder {
   #takeToken({ regarding, reason }: EventInput, now: number): boolean {
     const key = `${objectId(regarding)}/${reason}`;
     const bucket = this.#buckets.get(key) ?? new TokenBucket({ burst: BURST, msPerToken: REFILL_MS });
-    this.#buckets.delete(key);
-    this.#buckets.set(key, bucket);
+    setBounded(this.#buckets, key, bucket, MAX_SERIES);
     if (bucket.balance(now) < 1) return false;
     bucket.take(1, now);
-    for (const oldest of this.#buckets.keys()) {
-      if (this.#buckets.size <= MAX_SERIES) break;
-      this.#buckets.delete(oldest);
-    }
     return true;
   }
 

@@ -10,7 +10,7 @@ import type { Expiries } from "../../certificates/index.js";
 import type { Plan } from "../../plan/index.js";
 import type { ClusterIdentity } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
-import { createBackupMetrics, createStandbyMetrics } from "./backups/metrics.js";
+import { createBackupMetrics, createStandbyMetrics, gaugesIn } from "./backups/metrics.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
@@ -30,8 +30,7 @@ export type PlatformMetrics = ReturnType<typeof createPlatformMetrics>;
 
 /** Makes the gauges in a registry that does not have them yet. The chart's alerts and dashboard query them by name. */
 export function createPlatformMetrics(registry: Registry) {
-  const gauge = (name: string, help: string) =>
-    new Gauge({ name, help, labelNames: ["namespace", "name"] as const, registers: [registry] });
+  const gauge = gaugesIn(registry);
   const gauges = {
     wanted: gauge("rhea_cluster_stores_wanted", "Desired stores"),
     ready: gauge("rhea_cluster_stores_ready", "Serving stores"),

@@ -1,7 +1,8 @@
 import { Gauge, type Registry } from "prom-client";
 import type { StandbyHealth, backupHealth } from "../../../backup/index.js";
 
-const gaugesIn = (registry: Registry) => (name: string, help: string) =>
+/** Makes gauges with one series for each cluster. */
+export const gaugesIn = (registry: Registry) => (name: string, help: string) =>
   new Gauge({ name, help, labelNames: ["namespace", "name"] as const, registers: [registry] });
 
 /**

@@ -6,10 +6,10 @@ import {
   createServer as createHttp2Server,
   type ClientHttp2Session,
 } from "node:http2";
-import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { mock } from "node:test";
 import type { RpcChannel, RpcServer } from "@rhea/common";
-import { textMethod } from "@rhea/testkit";
+import { listenOnLoopback, textMethod } from "@rhea/testkit";
 import { grpcNet } from "./grpc-net.js";
 
 const MIB = 1 << 20;
@@ -49,8 +49,7 @@ describe("uploads to a gRPC server", () => {
   it("can be retried if their stream is reset", async () => {
     const resetting = createHttp2Server().on("stream", (stream) => stream.close(constants.NGHTTP2_CANCEL));
     cleanups.push(() => resetting.close());
-    await once(resetting.listen(0, "127.0.0.1"), "listening");
-    const channel = channelTo((resetting.address() as AddressInfo).port);
+    const channel = channelTo(await listenOnLoopback(resetting));
     await assert.rejects(put(channel, MIB), { code: "UNAVAILABLE", retryable: true, message: /stream was reset/ });
   });
 
@@ -63,8 +62,7 @@ describe("uploads to a gRPC server", () => {
         .pipe(socket),
     );
     cleanups.push(() => proxy.close());
-    await once(proxy.listen(0, "127.0.0.1"), "listening");
-    const channel = channelTo((proxy.address() as AddressInfo).port);
+    const channel = channelTo(await listenOnLoopback(proxy));
     await put(channel, 6 * MIB);
     await put(channel, 1);
     upstream.pause();

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { X509Certificate, constants, createCipheriv, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
-import { connect as connectTcp, type AddressInfo, type Socket } from "node:net";
+import { connect as connectTcp, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect, createServer, type ConnectionOptions, type Server } from "node:tls";
+import { listenOnLoopback } from "@rhea/testkit";
 import { HandshakeFilter, FILTERED_TLS, expandLabel } from "./handshake-filter.js";
 import { throttleTlsReads } from "./read-throttle.js";
 import { certificate, holder, type Holder } from "../testing/certificates.js";
@@ -16,6 +17,7 @@ describe("the filtering of a client's certificates", () => {
   const leaf = (issuer: Holder) => certificate(client, issuer, Buffer.alloc(0));
   const trusted = [stranger, root].map((ca) => new X509Certificate(certificate({ ...root, name: ca.name }, root)));
   let server: Server;
+  let port: number;
   let refusal: string;
 
   beforeEach(async () => {
@@ -23,13 +25,12 @@ describe("the filtering of a client's certificates", () => {
     const asked = { ...FILTERED_TLS, requestCert: true, rejectUnauthorized: false, ecdhCurve: "X25519" };
     server = createServer({ key, cert: leaf(root), ...asked }, (socket) => socket.end("served"));
     throttleTlsReads(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => (refusal = why) });
-    await once(server.listen(0, "127.0.0.1"), "listening");
+    port = await listenOnLoopback(server);
   });
   afterEach(() => void server.close());
 
   /** In small records. */
   async function show(cert: string, options: ConnectionOptions = {}) {
-    const { port } = server.address() as AddressInfo;
     const socket = connect({ key, cert, ...options, port, host: "127.0.0.1", rejectUnauthorized: false });
     const seen: { answer: string; session?: Buffer; isResumed?: boolean } = { answer: "" };
     socket.setMaxSendFragment(512);
@@ -138,17 +139,17 @@ describe("a client behind the filter", () => {
   }
 
   let server: Server;
+  let port: number;
   beforeEach(async () => {
     const asked = { ...FILTERED_TLS, requestCert: true, rejectUnauthorized: false, allowHalfOpen: true };
     server = createServer({ ...own, ...asked });
     const trusted = [new X509Certificate(certificate(root, root))];
     throttleTlsReads(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
-    await once(server.listen(0, "127.0.0.1"), "listening");
+    port = await listenOnLoopback(server);
   });
   afterEach(() => void server.close());
 
   it("loses its connection after its close_notify", async () => {
-    const { port } = server.address() as AddressInfo;
     const socket = connect({ ...own, port, host: "127.0.0.1", rejectUnauthorized: false });
     socket.on("error", () => undefined);
     const [secured] = (await once(server, "secureConnection")) as [Socket];
@@ -158,7 +159,7 @@ describe("a client behind the filter", () => {
 
   it("loses its connection if it asks for new keys and reads nothing @slow", async () => {
     const accepted = once(server, "connection");
-    const wire = connectTcp((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
+    const wire = connectTcp(port, "127.0.0.1").on("error", () => undefined);
     const socket = Duplex.from({ readable: wire, writable: wire }).on("error", () => undefined);
     let secret = "";
     connect({ ...own, socket, ciphers: "TLS_AES_128_GCM_SHA256", rejectUnauthorized: false })

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { mock } from "node:test";
+import { listenOnLoopback } from "@rhea/testkit";
 import { throttleTlsReads } from "./read-throttle.js";
 
 /** Returns a function that spends time on the event loop. No other time passes. */
@@ -19,8 +20,8 @@ describe("the TLS read throttle", () => {
   async function serve(sent: readonly Buffer[], onConnection: (socket: Socket) => void): Promise<void> {
     server = createServer({ allowHalfOpen: true }, onConnection);
     throttleTlsReads(server, { trusted: () => [], ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const sockets = sent.map((bytes) => connect((server.address() as AddressInfo).port, "127.0.0.1").end(bytes));
+    const port = await listenOnLoopback(server);
+    const sockets = sent.map((bytes) => connect(port, "127.0.0.1").end(bytes));
     await Promise.all(
       sockets.map((socket) => new Promise((resolve) => socket.on("error", resolve).on("close", resolve).resume())),
     );
@@ -66,8 +67,7 @@ describe("the TLS read throttle", () => {
       });
     });
     throttleTlsReads(server, { trusted: () => [], ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const { port } = server.address() as AddressInfo;
+    const port = await listenOnLoopback(server);
     for (const localAddress of [...new Array<string>(30).fill("127.0.0.2"), "127.0.0.1"]) {
       const socket = connect({ port, host: "127.0.0.1", localAddress });
       await Promise.all([once(socket, "connect"), once(accepted, "one")]);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { KeyValue, StoredLease } from "@rhea/proto/etcd";
-import { createRandom } from "@rhea/testkit";
+import { collect, createRandom } from "@rhea/testkit";
 import fc from "fast-check";
 import type { Image, ImageVersion } from "../image.js";
 import { readSnapshot } from "./read-snapshot.js";
@@ -29,9 +29,7 @@ function imageOf(versions: readonly ImageVersion[], more: Partial<Image> = {}): 
 }
 
 async function fileOf(image: Image): Promise<Buffer> {
-  const blobs = [];
-  for await (const { blob } of snapshotFile(image)) blobs.push(blob);
-  return Buffer.concat(blobs);
+  return Buffer.concat((await collect(snapshotFile(image))).map(({ blob }) => blob));
 }
 
 function read(bytes: Buffer) {
@@ -97,8 +95,7 @@ describe("snapshot files", () => {
   });
 
   it("come in pieces that count down, also for a large value, and then the hash", async () => {
-    const pieces = [];
-    for await (const piece of snapshotFile(imageOf([version(2, "a", "v".repeat(1 << 20))]))) pieces.push(piece);
+    const pieces = await collect(snapshotFile(imageOf([version(2, "a", "v".repeat(1 << 20))])));
     assert.equal(pieces.pop()?.blob.length, 32);
     let remaining = pieces.reduce((sum, { blob }) => sum + blob.length, 0);
     for (const { blob, remainingBytes } of pieces)

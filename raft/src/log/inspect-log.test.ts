@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import type { TestDisk } from "@rhea/testkit";
+import { collect } from "@rhea/testkit";
 import { markPath } from "./durable-mark.js";
 import { inspectLog } from "./inspect-log.js";
-import { readLog, type ReadItem } from "./read-log.js";
+import { readLog } from "./read-log.js";
 import { created, DIRECTORY, entries, flipBit, newTestLog, segmentFile } from "./testing/test-log.js";
 
 async function closedLog(): Promise<TestDisk> {
@@ -70,11 +71,7 @@ describe("inspectLog", () => {
 });
 
 describe("readLog", () => {
-  async function read(disk: TestDisk): Promise<ReadItem[]> {
-    const items: ReadItem[] = [];
-    for await (const item of readLog(disk, DIRECTORY)) items.push(item);
-    return items;
-  }
+  const read = (disk: TestDisk) => collect(readLog(disk, DIRECTORY));
 
   it("tells every segment, frame and record", async () => {
     const disk = await closedLog();

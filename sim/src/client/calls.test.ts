@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { PartialWriteError } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { rejection } from "@rhea/testkit";
+import { collect, rejection } from "@rhea/testkit";
 import { wireError } from "./testing/fault-proxy.js";
 import { makeSimulation } from "./testing/simulation.js";
 
@@ -333,14 +333,8 @@ describe("scans", () => {
     assert.equal((first.value as { key: Buffer }).key.toString(), "a");
     assert.equal(proxy.seen.length, 2);
     await time.finish(iterator.return());
-    const keys: string[] = [];
-    await time.finish(
-      (async () => {
-        for await (const { key } of client.iterator({ bufSize: 5, reverse: true, limit: 20 }))
-          keys.push(key.toString());
-      })(),
-    );
-    assert.equal(keys.join(""), "zyxwvutsrqponmlkjihg");
+    const last = await time.finish(collect(client.iterator({ bufSize: 5, reverse: true, limit: 20 })));
+    assert.equal(last.map(({ key }) => key.toString()).join(""), "zyxwvutsrqponmlkjihg");
   });
 
   it("iterate over the range as it was at the call", async () => {
@@ -358,12 +352,8 @@ describe("scans", () => {
     const longest = (last: string): string => "a".repeat(4095) + last;
     const keys = [longest("a"), longest("b"), longest("\xff"), "b", "\xff".repeat(4096)];
     await stores.write(keys);
-    const seen: string[] = [];
-    await time.finish(
-      (async () => {
-        for await (const { key } of client.iterator({ bufSize: 1 })) seen.push(key.toString("latin1"));
-      })(),
-    );
+    const entries = await time.finish(collect(client.iterator({ bufSize: 1 })));
+    const seen = entries.map(({ key }) => key.toString("latin1"));
     assert.deepEqual(seen, keys);
   });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Entry, RheaClient } from "@rhea/client";
 import { SnapshotStep } from "@rhea/proto";
-import { rejection } from "@rhea/testkit";
+import { collect, rejection } from "@rhea/testkit";
 import { makeSimulation } from "./testing/simulation.js";
 
 type Simulation = Awaited<ReturnType<typeof makeSimulation>>;
@@ -17,12 +17,6 @@ const writeAll = (kv: RheaClient, value: string, ttlMs?: number) =>
 const countOf = ({ proxy }: Simulation, step: SnapshotStep) =>
   proxy.seen.filter(({ operation }) => operation.read?.snapshot?.step === step).length;
 const pass = ({ time }: Simulation, ms: number) => time.advance(ms);
-
-async function collect(entries: AsyncIterable<Entry>) {
-  const all: Entry[] = [];
-  for await (const entry of entries) all.push(entry);
-  return all;
-}
 
 async function filled(keys = KEYS) {
   const sim = await makeSimulation(SPLITS);

@@ -12,7 +12,7 @@ import {
   type KeyChange,
 } from "@rhea/proto";
 import { rangeTombstoneKey } from "../format/keys.js";
-import { inSlices } from "../kv/engine.js";
+import { readRows } from "../testing/kv-rows.js";
 import {
   bytes,
   execute,
@@ -67,9 +67,7 @@ async function watched() {
 
 /** The engine's keys of logs and chunks. */
 async function storedKeys({ kv }: Subject, start = "Lv"): Promise<string[]> {
-  const keys: string[] = [];
-  for await (const rows of inSlices(kv.iterate({ start, end: "Lx" }), 100)) keys.push(...rows.map(({ key }) => key));
-  return keys;
+  return (await readRows(kv.iterate({ start, end: "Lx" }), 100)).map(({ key }) => key);
 }
 
 describe("a range deletion of more rows than watchers get events for", () => {

@@ -9,6 +9,7 @@ import {
   type CommandInit,
   type SweepInit,
 } from "@rhea/proto";
+import { collect } from "@rhea/testkit";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey } from "../format/keys.js";
 import { decodeApplyState } from "../format/region-record.js";
@@ -255,14 +256,8 @@ describe("an export of a replica", () => {
     await putFor(subject, "b", 500);
     await subject.env.time.advance(100);
     await put(subject, "c", "v");
-    const rows = [];
-    for await (const slice of rowsInEngine(
-      subject.kv.snapshot(),
-      subject.region.descriptor,
-      subject.internal.time.timestamp,
-    ))
-      rows.push(...slice);
-    assert.deepEqual(rows, [
+    const slices = rowsInEngine(subject.kv.snapshot(), subject.region.descriptor, subject.internal.time.timestamp);
+    assert.deepEqual((await collect(slices)).flat(), [
       { kind: "value", key: bytes("b"), value: bytes("v"), ttlMs: 400 },
       { kind: "value", key: bytes("c"), value: bytes("v") },
     ]);

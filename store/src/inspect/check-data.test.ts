@@ -3,8 +3,7 @@ import { CommandKind, FEATURE_LEVEL, KeepChanges, LOCK_LIMITS } from "@rhea/prot
 import { rejection } from "@rhea/testkit";
 import { FEATURE_LEVEL_KEY, applyStateKey, pendingClearKey, regionKey, batchMarkerKey } from "../format/keys.js";
 import { encodeRegionRecord, withChecksum, encodeJsonRecord } from "../format/region-record.js";
-import { inSlices, type KvEntry } from "../kv/engine.js";
-import { writeRows } from "../testing/kv-rows.js";
+import { readRows, writeRows } from "../testing/kv-rows.js";
 import {
   REGION,
   bytes,
@@ -24,8 +23,7 @@ const CHILD = 20;
 /** Closes the store, and gives the levers to damage and check what it leaves. */
 async function stopped({ env, kv, engine }: Subject) {
   await settled(env, engine.close());
-  const rows: KvEntry[] = [];
-  for await (const slice of inSlices(kv.iterate({ start: "", end: "" }), 100)) rows.push(...slice);
+  const rows = await readRows(kv.iterate({ start: "", end: "" }), 100);
   const set = (key: string, value: Buffer | undefined) => settled(env, writeRows(kv, { [key]: value }));
   const flip = (key: string, at = -1) => {
     const value = Buffer.from(kv.get(key) ?? assert.fail(`no row ${key}`));

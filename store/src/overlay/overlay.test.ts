@@ -3,6 +3,7 @@ import fc from "fast-check";
 import type { RheaError } from "@rhea/common";
 import { inSlices } from "../kv/engine.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
+import { readRows } from "../testing/kv-rows.js";
 import { FilteredKv } from "../tombstones/filtered-kv.js";
 import type { Overlay } from "./overlay.js";
 import { PackedLayer } from "./packed-layer.js";
@@ -11,12 +12,7 @@ import { openBatchMarkers, type BatchMarkers } from "./batch-markers.js";
 const ALL = { start: "d", end: "e" };
 
 async function rows(overlay: Overlay, range: { start: string; end: string; reverse?: boolean }): Promise<string[]> {
-  const iterator = overlay.iterate(range);
-  const found: string[] = [];
-  for await (const slice of inSlices(iterator, 2)) {
-    found.push(...slice.map(({ key, value }) => `${key}=${value.toString()}`));
-  }
-  return found;
+  return (await readRows(overlay.iterate(range), 2)).map(({ key, value }) => `${key}=${value.toString()}`);
 }
 
 describe("overlay", () => {

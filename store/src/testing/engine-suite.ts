@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { folderPerTest } from "@rhea/testkit";
-import { inSlices, type KvEngine, type KvEntry, type KvIterator, type KvRange } from "../kv/engine.js";
-import { writeRows } from "./kv-rows.js";
+import type { KvEngine, KvIterator, KvRange } from "../kv/engine.js";
+import { readRows, writeRows } from "./kv-rows.js";
 
 /** Declares the tests. `open` opens the engine in a directory, also again after a close. */
 export function describeKvEngine(name: string, open: (directory: string) => Promise<KvEngine>): void {
@@ -161,16 +161,10 @@ function modelRows(model: ReadonlyMap<string, string>, range: KvRange): string[]
   return range.reverse === true ? rows.reverse() : rows;
 }
 
-async function allOf(iterator: KvIterator): Promise<KvEntry[]> {
-  const rows: KvEntry[] = [];
-  for await (const slice of inSlices(iterator, 3)) rows.push(...slice);
-  return rows;
-}
-
 async function keysOf(iterator: KvIterator): Promise<string[]> {
-  return (await allOf(iterator)).map((row) => row.key);
+  return (await readRows(iterator, 3)).map((row) => row.key);
 }
 
 async function rowsOf(iterator: KvIterator): Promise<string[]> {
-  return (await allOf(iterator)).map((row) => `${row.key}=${row.value.toString("latin1")}`);
+  return (await readRows(iterator, 3)).map((row) => `${row.key}=${row.value.toString("latin1")}`);
 }

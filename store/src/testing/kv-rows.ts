@@ -1,4 +1,5 @@
-import type { KvEngine } from "../kv/engine.js";
+import { collect } from "@rhea/testkit";
+import { inSlices, type KvEngine, type KvEntry, type KvIterator } from "../kv/engine.js";
 
 /** Writes one batch. Text is Latin-1, and `undefined` deletes. */
 export function writeRows(engine: KvEngine, rows: Record<string, Uint8Array | string | undefined>): Promise<void> {
@@ -8,4 +9,9 @@ export function writeRows(engine: KvEngine, rows: Record<string, Uint8Array | st
     else batch.put(key, typeof value === "string" ? Buffer.from(value, "latin1") : value);
   }
   return engine.write(batch);
+}
+
+/** Reads an iterator to its end, `sliceRows` at a time, and closes it. */
+export async function readRows(iterator: KvIterator, sliceRows: number): Promise<KvEntry[]> {
+  return (await collect(inSlices(iterator, sliceRows))).flat();
 }

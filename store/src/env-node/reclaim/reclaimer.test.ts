@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { mock } from "node:test";
-import { createRandom } from "@rhea/testkit";
-import { inSlices, type KvEngine } from "../../kv/engine.js";
+import { createRandom, folderPerTest } from "@rhea/testkit";
+import type { KvEngine } from "../../kv/engine.js";
+import { readRows } from "../../testing/kv-rows.js";
 import { openLevelKv } from "../leveldb-engine.js";
 import { readTable } from "../leveldb/table-reader.js";
 import { RowSamples } from "./row-samples.js";
@@ -17,14 +16,14 @@ const keys = (prefix: string, from: number, to: number) =>
 
 describe("the reclaimer", function () {
   this.timeout(120_000);
-  let [directory, nowMs, freeBytes] = ["", 0, 0];
+  let [nowMs, freeBytes] = [0, 0];
   let kv: KvEngine;
   let random: ReturnType<typeof createRandom>;
 
   const open = async (writeBufferBytes = MIB) => {
     const disk = { space: async () => ({ freeBytes, totalBytes: 2 ** 40 }) };
     const reclaimerEnv = { clock: { monotonicMs: () => nowMs }, disk, rng: random };
-    kv = await openLevelKv({ directory, writeBufferBytes, reclaimerEnv });
+    kv = await openLevelKv({ directory: at(), writeBufferBytes, reclaimerEnv });
   };
   const reclaimer = () => kv.reclaimer ?? assert.fail();
   const run = async (seconds: number, isShort = false) => {
@@ -49,14 +48,10 @@ describe("the reclaimer", function () {
   const load = async (prefix: string, mib: number, value = large) => {
     for (let at = 0; at < mib; at++) await write(keys(prefix, 256 * at, 256 * (at + 1)), value);
   };
-  const tables = () => readdirSync(directory).flatMap((name) => (name.endsWith(".ldb") ? [join(directory, name)] : []));
+  const tables = () => readdirSync(at()).flatMap((name) => (name.endsWith(".ldb") ? [at(name)] : []));
   const tableMiB = () =>
     tables().reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0) / MIB;
-  const liveKeys = async () => {
-    const found: string[] = [];
-    for await (const rows of inSlices(kv.iterate(ALL), 1_000)) found.push(...rows.map(({ key }) => key));
-    return found;
-  };
+  const liveKeys = async () => (await readRows(kv.iterate(ALL), 1_000)).map(({ key }) => key);
   /** All versions and tombstones. It closes the engine. */
   const storedRows = async () => {
     await kv.reclaim("", "\0");
@@ -66,13 +61,11 @@ describe("the reclaimer", function () {
   };
 
   beforeEach(() => {
-    [directory, nowMs, freeBytes] = [mkdtempSync(join(tmpdir(), "rhea-reclaim-")), 0, 2 ** 40];
+    [nowMs, freeBytes] = [0, 2 ** 40];
     random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
   });
-  afterEach(async () => {
-    await kv.close();
-    rmSync(directory, { recursive: true });
-  });
+  afterEach(() => kv.close());
+  const at = folderPerTest();
 
   it("keeps the tables of a queue near its live data @slow", async () => {
     await open();
@@ -247,8 +240,8 @@ describe("the reclaimer", function () {
 
   it("truncates LevelDB's info log", async () => {
     await open();
-    writeFileSync(join(directory, "LOG"), Buffer.alloc(9 * MIB, "x"));
+    writeFileSync(at("LOG"), Buffer.alloc(9 * MIB, "x"));
     await run(1);
-    assert.equal(statSync(join(directory, "LOG")).size, 0);
+    assert.equal(statSync(at("LOG")).size, 0);
   });
 });

@@ -5,6 +5,7 @@ import { request, type RequestOptions } from "node:https";
 import type { RheaClient } from "@rhea/client";
 import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "./harness/boundaries.js";
+import { metricsOf } from "./harness/probes.js";
 import { until, rheactlOutput } from "./harness/process.js";
 import { newTenantCa } from "./harness/tenant-ca.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
@@ -126,8 +127,8 @@ describe("the audit log of a cluster", function () {
       ["Pd/SetClusterConfig ok"],
     );
     await expectLines(({ user }) => [PD, ...STORES].includes(user), []);
-    const metrics = async () => (await fetch(`http://${cluster.address(PD, "status")}/metrics`)).text();
-    assert.match(await metrics(), /^rhea_pd_audit_lines_total [1-9][^]*^rhea_pd_audit_dropped_lines_total 0$/m);
+    const metrics = await metricsOf(cluster.address(PD, "status"));
+    assert.match(metrics, /^rhea_pd_audit_lines_total [1-9][^]*^rhea_pd_audit_dropped_lines_total 0$/m);
   });
 
   it("has each etcd call once, whichever store takes it, and refused certificates", async () => {
@@ -146,7 +147,7 @@ describe("the audit log of a cluster", function () {
       ({ api, operation }) => api === "native" && operation === "connect",
       ["connect denied", "connect denied"],
     );
-    const metrics = await fetch(`http://${cluster.address("store-0", "status")}/metrics`);
-    assert.match(await metrics.text(), /^rhea_store_audit_lines_total [1-9]/m);
+    const metrics = await metricsOf(cluster.address("store-0", "status"));
+    assert.match(metrics, /^rhea_store_audit_lines_total [1-9]/m);
   });
 });

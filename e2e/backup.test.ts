@@ -7,6 +7,7 @@ import { readFileSync, readdirSync, statSync, truncateSync, writeFileSync } from
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { hasSeaweedFs, startSeaweedFs, folderPerSuite, type SeaweedFs } from "@rhea/testkit";
+import { pointAfter } from "./harness/backup-agent.js";
 import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, killAll, launch, run, until, rheactlOutput } from "./harness/process.js";
 import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
@@ -118,8 +119,7 @@ describe("backup and restore", function () {
     const nextPoint = (sinceMs = Date.now()) =>
       until("a new point is archived", async () => {
         await kv.put("tick", "1");
-        const body = (await (await fetch(`http://${status}/status`)).json()) as { latestRestorableTime?: string };
-        return Date.parse(body.latestRestorableTime ?? "") > sinceMs && body.latestRestorableTime;
+        return pointAfter(status, sinceMs);
       });
     await kv.put("u/a", "1");
     await nextPoint();

@@ -1,10 +1,10 @@
 /** The Tab key in real shells, with the built `rheactl`. */
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { folderPerTest } from "@rhea/testkit";
-import { PROGRAMS } from "./harness/process.js";
+import { PROGRAMS, areInstalled } from "./harness/process.js";
 
 /** What is typed before Tab, and the line after it. */
 const CASES = [
@@ -20,9 +20,7 @@ describe("completion of rheactl", function () {
   this.timeout(60_000);
   const at = folderPerTest();
   const inShell = (shell: string, test: () => Promise<void>) =>
-    spawnSync(shell, ["--version"]).error === undefined
-      ? it(`works in ${shell}`, test)
-      : it.skip(`works in ${shell} (needs ${shell})`);
+    areInstalled(shell) ? it(`works in ${shell}`, test) : it.skip(`works in ${shell} (needs ${shell})`);
   const run = async (shell: string, args: readonly string[], input = ""): Promise<string[]> => {
     const env = { PATH: process.env["PATH"], HOME: at(), TERM: "xterm", INPUTRC: "/dev/null" };
     // Detached: an interactive shell would take over the terminal of the tests.

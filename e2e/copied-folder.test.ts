@@ -3,26 +3,24 @@
  * never touch each other.
  */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { cpSync, renameSync, writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
+import { folderPerSuite } from "@rhea/testkit";
 import { copyAtOneMoment, isAlive, PROGRAMS, run } from "./harness/process.js";
 
 const KEYS = 30;
 
 describe("a copied data directory @long", function () {
   this.timeout(480_000);
-  const folder = mkdtempSync(join(tmpdir(), "rhea-copied-"));
-  const file = join(folder, "cluster.yaml");
-  const at = (name: string) => join(folder, name);
+  const at = folderPerSuite();
+  const file = () => at("cluster.yaml");
   const clusters = new Set<LocalCluster>();
   const clients = new Set<RheaClient>();
 
   const start = async (name: string, place?: "moved" | "copied"): Promise<LocalCluster> => {
-    const cluster = await startLocalCluster({ dataDir: at(name), source: { file }, ports: "free", place });
+    const cluster = await startLocalCluster({ dataDir: at(name), source: { file: file() }, ports: "free", place });
     clusters.add(cluster);
     await cluster.ready(90_000);
     return cluster;
@@ -38,7 +36,8 @@ describe("a copied data directory @long", function () {
   };
   const pidsOf = (cluster: LocalCluster) =>
     cluster.status().processes.map(({ pid }) => pid ?? assert.fail("a process is down"));
-  const local = (name: string, ...options: string[]) => run(PROGRAMS.start, [file, "--data-dir", at(name), ...options]);
+  const local = (name: string, ...options: string[]) =>
+    run(PROGRAMS.start, [file(), "--data-dir", at(name), ...options]);
   /** Who wrote last, and how many keys are there. */
   const contentOf = async (client: RheaClient): Promise<string> => {
     let count = 0;
@@ -48,14 +47,13 @@ describe("a copied data directory @long", function () {
 
   before(() => {
     writeFileSync(
-      file,
+      file(),
       "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: demo }\nspec: { stores: { replicas: 3 } }\n",
     );
   });
   after(async () => {
     await Promise.all([...clients].map((client) => client.close()));
     await Promise.all([...clusters].map((cluster) => cluster.stop()));
-    rmSync(folder, { recursive: true, force: true });
   });
 
   it("is refused until somebody says what it is, and becomes a cluster of its own beside the original", async () => {

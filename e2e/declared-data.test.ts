@@ -3,14 +3,13 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import type { LocalCluster } from "@rhea/operator/env-node";
 import { Connection } from "./harness/etcd-connection.js";
 import { OperatedCluster, resource } from "./harness/local-cluster.js";
+import { PROGRAMS } from "./harness/process.js";
 
 const WAIT_MS = 60_000;
-const RHEACTL = fileURLToPath(new URL("../cli/dist/bin/rheactl.js", import.meta.url));
 
 const data = (name: string, spec: object) =>
   resource("RheaData", name, { clusterName: "demo", prefix: `${name}/`, ...spec });
@@ -32,7 +31,7 @@ describe("declared data", function () {
     new Promise<string>((resolve) => {
       const target = line.includes("--pd") ? [] : ["--data-dir", cluster.dataDir];
       const options = { env: { ...process.env, RHEA_CACHE_DIR: "", ...env } };
-      execFile(process.execPath, [RHEACTL, ...target, ...line.split(" ")], options, (error, out, err) =>
+      execFile(process.execPath, [PROGRAMS.rheactl, ...target, ...line.split(" ")], options, (error, out, err) =>
         resolve(`${error?.code ?? 0} ${out}${err}`),
       ).stdin?.end(yaml(input));
     });

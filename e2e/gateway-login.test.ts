@@ -1,7 +1,6 @@
 /** Logins to a gateway under TLS, in front of real stores. The Kubernetes tests have the real API server. */
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
 import { Agent, createServer, request, type RequestOptions, type Server } from "node:https";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
@@ -9,9 +8,9 @@ import type { TlsFiles } from "@rhea/common";
 import { listenOn, nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
 import { exportedExpiry, expiryIn } from "./harness/certificate-expiry.js";
-import { areInstalled } from "./harness/helm.js";
 import { startNginx } from "./harness/nginx.js";
-import { PROGRAMS, launch, run, until, type Running } from "./harness/process.js";
+import { responseTo } from "./harness/probes.js";
+import { PROGRAMS, areInstalled, launch, run, until, type Running } from "./harness/process.js";
 import { CLUSTER_ID, PD, TlsCluster } from "./harness/tls-cluster.js";
 
 const AUDIENCE = "rheakv.io/ns/demo";
@@ -48,11 +47,7 @@ describe("a gateway under TLS", function () {
   let ada: RequestOptions;
   const at = (file = "") => join(cluster.dataDir("gateway"), file);
   const send = (path: string, options: RequestOptions, body?: string) =>
-    new Promise<IncomingMessage>((resolve, reject) => {
-      request(url + path, { ca, agent: false, ...options }, resolve)
-        .on("error", reject)
-        .end(body);
-    });
+    responseTo(request(url + path, { ca, agent: false, ...options }), body);
   const get = async (options: RequestOptions, key = "ada/1") => {
     const response = await send(`/v1/kv/${key}`, options);
     return `${response.statusCode ?? 0} ${await text(response)}`;

@@ -4,22 +4,16 @@ import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { RheaClient, SequencesOptions } from "@rhea/client";
+import { collect } from "@rhea/testkit";
 import { suiteCluster, untilAllApplied } from "./harness/local-cluster.js";
 import { killAll, PROGRAMS, run } from "./harness/process.js";
 
 const HOUR_MS = 3_600_000;
 
-async function sequencesOf(kv: RheaClient, options?: SequencesOptions) {
-  const all = [];
-  for await (const entry of kv.sequences(options)) all.push(entry);
-  return all;
-}
-
 describe("rheactl export and import", function () {
   this.timeout(180_000);
   const cluster = suiteCluster("export");
-  const flags = () => ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60s"];
+  const flags = () => ["--pd", cluster.pd, "--timeout", "60s"];
   const rheactl = (...args: string[]) => cluster.rheactl(args);
   afterEach(killAll);
 
@@ -38,7 +32,7 @@ describe("rheactl export and import", function () {
     await kv.putAll(entries);
     await kv.put("0", "expires", { ttlMs: HOUR_MS });
     await Promise.all(sequences.map(({ key, next }) => kv.getSequence(key, next)));
-    assert.deepEqual(await sequencesOf(kv, { prefix: "n/21" }), sequences.slice(1_101, 1_201));
+    assert.deepEqual(await collect(kv.sequences({ prefix: "n/21" })), sequences.slice(1_101, 1_201));
     assert.equal(await rheactl("export", "--prefix", "a"), '{"key":"a","value":""}\n{"sequence":"a","next":3}\n');
 
     const file = join(cluster.folder, "export.jsonl");
@@ -49,7 +43,7 @@ describe("rheactl export and import", function () {
       assert.equal(await rheactl("export"), "");
       await rheactl("import", file);
       assert.deepEqual(await kv.scan({ start: "a" }), entries);
-      assert.deepEqual(await sequencesOf(kv), sequences);
+      assert.deepEqual(await collect(kv.sequences()), sequences);
       const ttlMs = (await kv.ttl("0")) ?? 0;
       assert.ok(ttlMs > HOUR_MS / 2 && ttlMs <= HOUR_MS, String(ttlMs));
     }

@@ -5,6 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Admin } from "@rhea/client";
 import { createRandom } from "@rhea/testkit";
 import { startCounters } from "./consistency/counters.js";
@@ -24,8 +25,6 @@ const READY_MS = 60_000;
 /** Each store makes so many compactions below level 1 before the first fault. */
 const COMPACTIONS = 6;
 
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-
 describe("clients of a cluster that is split, moved, stopped and killed", function () {
   this.timeout(600_000);
   const choose = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1)).int;
@@ -44,7 +43,7 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
 
   const stall = async (name: string, ms: number) => {
     fixture.operator.kill(name, "SIGSTOP");
-    await pause(ms);
+    await sleep(ms);
     fixture.operator.kill(name, "SIGCONT");
   };
 
@@ -62,7 +61,7 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
       ? admin.addOperation({ kind: "split", regionId, splitKey: key }, { timeoutMs: 5_000 })
       : admin.addOperation({ kind: "transfer-leader", regionId, storeId }, { timeoutMs: 5_000 });
     const asked = change.catch(() => undefined); // refused where the key is a boundary already
-    await pause(choose(25));
+    await sleep(choose(25));
     if (leader !== undefined) await stall(leader.name, 90);
     await asked;
   };

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { Admin } from "@rhea/client";
 import { suiteCluster } from "./harness/local-cluster.js";
+import { metricsOf } from "./harness/probes.js";
 import { until } from "./harness/process.js";
 
 const regionOf = async (admin: Admin) => (await admin.regions()).routes[0]?.region;
@@ -43,7 +44,7 @@ describe("a replica that moves away and back", function () {
     assert.ok(kept.leftMs > 500_000 && !kept.inFiles, JSON.stringify(kept));
 
     const { store } = (await admin.stores()).find((info) => info.store?.storeId === away) ?? {};
-    const metrics = await (await fetch(`http://${store?.statusAddress ?? ""}/metrics`)).text();
+    const metrics = await metricsOf(store?.statusAddress ?? "");
     assert.match(metrics, /^rhea_store_kept_ranges 1$/m);
     assert.match(metrics, /^rhea_store_kept_bytes [1-9]/m);
 

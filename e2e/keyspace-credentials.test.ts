@@ -4,13 +4,13 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect, type ConnectionOptions } from "node:tls";
 import type { TlsFiles } from "@rhea/common";
 import { closersPerTest } from "@rhea/testkit";
+import { responseTo } from "./harness/probes.js";
 import { until, rheactlOutput } from "./harness/process.js";
 import { dial, join as relay, listen } from "./harness/proxy.js";
 import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
@@ -55,9 +55,7 @@ describe("existing etcd credentials", function () {
   /** Calls a KV method for one key through the JSON gateway. Returns the HTTP status and body. */
   async function post(options: ConnectionOptions, method: string, fields = {}): Promise<string> {
     const sent = request({ method: "POST", path: `/v3/kv/${method}`, createConnection: () => connect(options) });
-    const [response] = (await once(sent.end(JSON.stringify({ key: "aw==", ...fields })), "response")) as [
-      IncomingMessage,
-    ];
+    const response = await responseTo(sent, JSON.stringify({ key: "aw==", ...fields }));
     return `${response.statusCode} ${await text(response)}`;
   }
   const range = (options: ConnectionOptions) => post(options, "range");

@@ -48,7 +48,7 @@ describe("moving between etcd and a keyspace", function () {
   afterEach(() => Promise.all([killAll(), stopEtcds()]));
   const cluster = suiteCluster("moving");
   const at = (name: string) => join(cluster.folder, name);
-  const flags = () => ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60s"];
+  const flags = () => ["--pd", cluster.pd, "--timeout", "60s"];
 
   /** Runs `rheactl keyspace`, and `meanwhile` when it begins to load. Gives all that it says. */
   async function keyspace(line: string, meanwhile?: () => Promise<unknown>, input = ""): Promise<string> {

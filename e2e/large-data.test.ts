@@ -6,18 +6,18 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { forEachConcurrently } from "@rhea/common";
 import { startLocalCluster } from "@rhea/operator/env-node";
+import { closersPerTest, folderPerTest } from "@rhea/testkit";
+import { inClone } from "./harness/page.js";
 import { PROGRAMS, killAll, launch, run, until, rheactlOutput } from "./harness/process.js";
 
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** The last release whose LevelDB compacted beside snapshots. */
 const FAULTY_RELEASE = "0f97fa44";
 const LONG_MS = 1_800_000;
@@ -54,22 +54,17 @@ const assertGets = (kv: RheaClient, keys: readonly string[], versions: Versions)
 
 describe("large data", function () {
   this.timeout(2 * LONG_MS);
-  let folder: string;
-  const cleanups: (() => unknown)[] = [];
-  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "rhea-large-"))));
-  afterEach(async () => {
-    await killAll();
-    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-    rmSync(folder, { recursive: true, force: true });
-  });
+  afterEach(killAll);
+  const closers = closersPerTest();
+  const at = folderPerTest();
 
   async function startCluster(name: string, start = startLocalCluster) {
-    const source = { file: join(ROOT, "examples/rheacluster.yaml") };
-    const cluster = await start({ dataDir: join(folder, name), source, ports: "free" });
-    cleanups.push(() => cluster.stop());
+    const source = { file: inClone("examples/rheacluster.yaml") };
+    const cluster = await start({ dataDir: at(name), source, ports: "free" });
+    closers.add(() => cluster.stop());
     const { pd } = await cluster.ready(180_000);
     const kv = await connect({ pd, timeoutMs: 120_000 });
-    cleanups.push(() => kv.close());
+    closers.add(() => kv.close());
     const flags = ["--pd", pd.join(), "--timeout", "10m"];
     const rheactl = (...args: string[]) => rheactlOutput([...flags, ...args], { timeoutMs: LONG_MS });
     return { cluster, kv, flags, rheactl };
@@ -82,7 +77,7 @@ describe("large data", function () {
       stdio: ["ignore", "pipe", "inherit"],
       env: { ...process.env, RHEA_CACHE_DIR: "" },
     });
-    cleanups.push(() => child.kill("SIGKILL"));
+    closers.add(() => child.kill("SIGKILL"));
     const ended = once(child, "exit");
     await once(child.stdout, "readable");
     return async () => {
@@ -100,7 +95,7 @@ describe("large data", function () {
     const count = Math.ceil((Number(process.env["RHEA_LARGE_MB"] ?? 1_024) * 2 ** 20) / VALUE_BYTES);
     const keys = Array.from({ length: count }, (_, index) => keyOf(index));
     const { cluster, kv, flags, rheactl } = await startCluster("source");
-    const backups = join(folder, "backups");
+    const backups = at("backups");
     const agent = launch(PROGRAMS.rheactl, [...flags, "backup", "run", "--to", backups]);
     const versions: Versions = new Map();
     /** Also reads a key that the same pass wrote a while ago. */
@@ -144,8 +139,8 @@ describe("large data", function () {
   });
 
   it("is right after an upgrade of data on which the last release has returned stale values @long", async () => {
-    const checkout = join(folder, "release");
-    const built = await run(join(ROOT, "images/check-out.mjs"), [FAULTY_RELEASE, checkout], { timeoutMs: LONG_MS });
+    const checkout = at("release");
+    const built = await run(inClone("images/check-out.mjs"), [FAULTY_RELEASE, checkout], { timeoutMs: LONG_MS });
     assert.equal(built.code, 0, built.err);
     const entry = pathToFileURL(join(checkout, "operator/dist/platforms/process/index.js")).href;
     const release = (await import(entry)) as { startLocalCluster: typeof startLocalCluster };
@@ -171,8 +166,7 @@ describe("large data", function () {
 
     const { kv, rheactl } = await startCluster("data");
     await assertGets(kv, [...versions.keys()], versions);
-    const logs = () =>
-      [0, 1, 2].map((n) => readFileSync(join(folder, "data", "logs", `demo-store-${n}.log`), "utf8")).join("");
+    const logs = () => [0, 1, 2].map((n) => readFileSync(at("data", "logs", `demo-store-${n}.log`), "utf8")).join("");
     assert.match(logs(), /checked its data for stale rows.*repairedKeys\W+[1-9]/);
     const isCompared = async () => /after the upgrade.*divergentRegions\W+0.*regionsLeft\W+0/.test(logs());
     await until("the stores compare their replicas", isCompared, LONG_MS);

@@ -9,10 +9,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { connectAdmin } from "@rhea/client/env-node";
 import { inspectLocalCluster, pickPort, startLocalCluster } from "@rhea/operator/env-node";
-import { isAlive, killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
+import { areInstalled, isAlive, killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { etcdctl } from "./harness/real-etcd.js";
 
-const hasEtcdctl = spawnSync("etcdctl", ["version"]).error === undefined;
+const hasEtcdctl = areInstalled("etcdctl");
 const WAIT_MS = 90_000;
 /** Longer than the reconcile loop waits for PD. */
 const PD_PAUSE_MS = 2_000;

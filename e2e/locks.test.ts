@@ -17,8 +17,7 @@ describe("locks on real processes", function () {
   this.timeout(180_000);
   const cluster = suiteCluster("locks");
   afterEach(killAll);
-  const pd = (): string => cluster.running?.status().pd.join(",") ?? "";
-  const lock = (...args: string[]) => launch(PROGRAMS.rheactl, ["--pd", pd(), "lock", ...args]);
+  const lock = (...args: string[]) => launch(PROGRAMS.rheactl, ["--pd", cluster.pd, "lock", ...args]);
   async function hold(...args: string[]) {
     const holder = lock(...args, ...STAYS);
     const [, pid, token] = await holder.says(/child (\d+) token (\d+)\./, 60_000);
@@ -57,9 +56,9 @@ describe("locks on real processes", function () {
 
   it("examples/election hands the lead to the next candidate", async () => {
     const kv = await cluster.start();
-    const ada = launch(CANDIDATE, ["ada", pd(), "600000"]);
+    const ada = launch(CANDIDATE, ["ada", cluster.pd, "600000"]);
     await ada.says(/ada leads/, 60_000);
-    const grace = launch(CANDIDATE, ["grace", pd(), "600000"]);
+    const grace = launch(CANDIDATE, ["grace", cluster.pd, "600000"]);
     await grace.says(/the leader is ada/, 60_000);
     assert.equal((await ada.stop("SIGINT")).code, 0);
     await until("grace reports", async () => (await kv.get("example/report"))?.includes("grace"));

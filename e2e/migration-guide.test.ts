@@ -5,8 +5,9 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { TlsFiles } from "@rhea/common";
-import { PROGRAMS, launch, type Running } from "./harness/process.js";
-import { etcdctl, isOnPath, startEtcdCluster, stopEtcds, type EtcdCluster } from "./harness/real-etcd.js";
+import { closersPerTest } from "@rhea/testkit";
+import { PROGRAMS, areInstalled, launch, type Running } from "./harness/process.js";
+import { etcdctl, startEtcdCluster, stopEtcds, type EtcdCluster } from "./harness/real-etcd.js";
 import { STORES, TlsCluster } from "./harness/tls-cluster.js";
 import { GUIDE, startHaproxy, type Haproxy } from "./migration/haproxy.js";
 import { AUTH_SETUP, WAIT_MS } from "./migration/move.js";
@@ -21,7 +22,7 @@ describe("the migration guide", function () {
   this.timeout(2 * WAIT_MS);
   let cluster: TlsCluster, admin: TlsFiles, ports: string[];
   let etcd: EtcdCluster, haproxy: Haproxy;
-  const cleanups: (() => unknown)[] = [];
+  const closers = closersPerTest();
   const at = (file: string) => join(cluster.dataDir("move"), file);
   const tls = (prefix: string, name = "app") =>
     `${prefix}cacert ${at("bundle.crt")} ${prefix}cert ${at(`${name}.crt`)} ${prefix}key ${at(`${name}.key`)}`;
@@ -59,7 +60,8 @@ describe("the migration guide", function () {
 
   async function start(program: string, hasV2: boolean): Promise<void> {
     cluster = new TlsCluster();
-    cleanups.push(() => cluster.close(), stopEtcds);
+    closers.add(() => cluster.close());
+    closers.add(stopEtcds);
     ports = await cluster.pickAddresses(STORES.length);
     for (const [i, store] of STORES.entries())
       cluster.flags[store] = [
@@ -76,16 +78,12 @@ describe("the migration guide", function () {
     const extraFlags = [...flags.split(" "), ...(hasV2 ? ["--enable-v2"] : [])];
     etcd = await startEtcdCluster(at("etcd"), 3, { program, scheme: "https", extraFlags });
     haproxy = await startHaproxy(at(""), { etcd: etcd.addresses, rhea: ports });
-    cleanups.push(() => haproxy.close());
+    closers.add(() => haproxy.close());
   }
-
-  afterEach(async () => {
-    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-  });
 
   function itWith(version: keyof typeof ETCDS, name: string, test: () => Promise<void>): void {
     const program = ETCDS[version];
-    if (program === undefined || ![program, "etcdctl", "haproxy", "socat"].every(isOnPath))
+    if (program === undefined || !areInstalled(program, "etcdctl", "haproxy", "socat"))
       it.skip(`${name} (needs etcd ${version}, HAProxy and socat)`);
     else it(name, () => start(program, version !== "3.6").then(test));
   }
@@ -97,7 +95,7 @@ describe("the migration guide", function () {
       if (isOld) await curl("/v2/keys/service/leader?value=pg1", "-XPUT");
       for (const line of AUTH_SETUP) await onEtcd(line);
       const stop = new AbortController();
-      cleanups.push(() => stop.abort());
+      closers.add(() => stop.abort());
       const files = ["bundle.crt", "app.crt", "app.key"].map(at);
       const workload = await startWorkload([urls([haproxy.address]), APP, ...files], stop.signal);
       const following = await follow("orders");

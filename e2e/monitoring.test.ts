@@ -10,9 +10,9 @@ import { folderPerSuite } from "@rhea/testkit";
 import { launchGateway } from "./harness/gateway.js";
 import { launchMember, ready, type Member } from "./harness/members.js";
 import { inClone } from "./harness/page.js";
+import { metricsOf } from "./harness/probes.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 
-const page = async (address: string): Promise<string> => (await fetch(`http://${address}/metrics`)).text();
 const chartFile = (path: string): string => readFileSync(inClone(`charts/rhea/${path}`), "utf8");
 
 function queries(): string[] {
@@ -69,19 +69,22 @@ describe("monitoring a cluster", function () {
       /health (\S+),/,
       60_000,
     );
-    return page(address);
+    return metricsOf(address);
   }
 
   async function gatewayPage(): Promise<string> {
     const gateway = await launchGateway(pd.address);
     const [, address = ""] = await gateway.says(/status (\S+)\n/, 60_000);
-    return page(address);
+    return metricsOf(address);
   }
 
   it("every metric that an alert or a panel names is served, with the label values that it asks for", async () => {
-    const text = [await page(store.status), await page(pd.status), await operatorPage(), await gatewayPage()].join(
-      "\n",
-    );
+    const text = [
+      await metricsOf(store.status),
+      await metricsOf(pd.status),
+      await operatorPage(),
+      await gatewayPage(),
+    ].join("\n");
     const selectors = queries().flatMap(selectorsOf);
     assert.ok(selectors.length > 60 && selectors.some(({ labels }) => labels.length > 0), `${selectors.length} found`);
     const has = (pattern: string): boolean => new RegExp(pattern, "m").test(text);
@@ -97,7 +100,7 @@ describe("monitoring a cluster", function () {
     await kv?.get("other");
     for (let i = 0; i < 5; i++) await kv?.getAndPut("other", "v");
     await Promise.all(Array.from({ length: 7 }, async () => kv?.containsKey("k")));
-    const text = await page(store.status);
+    const text = await metricsOf(store.status);
     const figure = (name: string) =>
       Number(
         text
@@ -124,7 +127,7 @@ describe("monitoring a cluster", function () {
     const { admin } = kv ?? assert.fail("not connected");
     const shows = (name: string, kind: string, value: string) => {
       const line = new RegExp(`^rhea_store_tenant_${name}\\{kind="${kind}",tenant="ada"\\} ${value}$`, "m");
-      return until(String(line), async () => line.test(await page(store.status)), 30_000);
+      return until(String(line), async () => line.test(await metricsOf(store.status)), 30_000);
     };
     const setUser = (weight?: number) => admin.setClusterConfig({ users: { list: [{ name: "ada", weight }] } });
     await setUser(3);
@@ -150,7 +153,7 @@ describe("monitoring a cluster", function () {
     const working = until("the load ends", work, 240_000);
     try {
       const rate = new RegExp(`^rhea_pd_store_read_keys_per_second\\{store_id="${store.id}",store="one"\\} [1-9]`, "m");
-      await until("PD's metrics show reads", async () => rate.test(await page(pd.status)), 60_000);
+      await until("PD's metrics show reads", async () => rate.test(await metricsOf(pd.status)), 60_000);
       const hasTraffic = async () => (await kv?.admin.regions({ withHealth: true }))?.health[0]?.traffic !== null;
       await until("the region is reported", hasTraffic, 60_000);
       for (const command of ["stores", "regions"]) {

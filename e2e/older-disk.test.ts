@@ -8,6 +8,7 @@ import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { launchMember, ready, stopAll } from "./harness/members.js";
+import { pageOf } from "./harness/probes.js";
 import { copyAtOneMoment, killAll, PROGRAMS, run, until, type Running } from "./harness/process.js";
 import { untilHealthy } from "./smoke/fixture.js";
 
@@ -49,8 +50,7 @@ describe("a site whose stores all restart", function () {
       assert.deepEqual(values.map(String), Array(KEYS.length).fill(prefix));
     }
   };
-  const readyPage = async ({ status }: Part): Promise<string> =>
-    (await fetch(`http://${status}/readyz?verbose`)).text();
+  const readyPage = ({ status }: Part) => pageOf(status, "/readyz?verbose");
   const replicated = async () => untilHealthy((await reconnect()).admin, 3, 20_000);
 
   beforeEach(async () => {

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { connectAdmin } from "@rhea/client/env-node";
 import { folderPerTest, closersPerTest } from "@rhea/testkit";
 import { launchMember, ready } from "./harness/members.js";
+import { metricsOf } from "./harness/probes.js";
 import { killAll, until } from "./harness/process.js";
 
 const EXAMPLE = fileURLToPath(new URL("../examples/pd-plugin/leaders-at-home.mjs", import.meta.url));
@@ -39,7 +40,7 @@ describe("plugins of a real PD", function () {
     const regionId = (await admin.regions()).routes[0]?.region?.regionId ?? 0;
     await admin.addOperation({ kind: "split", regionId, splitKey: "m" });
     await until("a leader on each store at home", async () => (await leaders()).join() === "1,1", 60_000);
-    const metrics = await (await fetch(`http://${pd.status}/metrics`)).text();
+    const metrics = await metricsOf(pd.status);
     assert.match(metrics, /^rhea_pd_operations_total\{kind="plugin-bring-home",state="succeeded"\} [1-9]/m);
     assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="late",failure="threw"\} [1-9]/m);
     assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="unsafe",failure="refused"\} [1-9]/m);

@@ -4,13 +4,12 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { areInstalled } from "./harness/helm.js";
+import { inClone } from "./harness/page.js";
+import { areInstalled } from "./harness/process.js";
 import { prebuiltRelease } from "./harness/release.js";
 
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const versionIn = (json: string) => (JSON.parse(json) as { version: string }).version;
-const VERSION = versionIn(readFileSync(join(ROOT, "package.json"), "utf8"));
+const VERSION = versionIn(readFileSync(inClone("package.json"), "utf8"));
 const PACKAGES = ["rhea", "rhea-client", "rhea-embedded", "rhea-raft", "rheactl"].map(
   (name) => `${name}-${VERSION}.tgz`,
 );
@@ -45,7 +44,7 @@ for (const { title, registry, path } of RELEASES)
       if (process.platform !== "linux" || process.arch !== "x64") this.skip();
       if (!areInstalled("micromamba")) this.skip();
       const options = [...(isDefault ? [] : ["--image-repository", repository]), "--expect-version", `v${VERSION}`];
-      execFileSync(process.execPath, [join(ROOT, "scripts/release.mjs"), folder, ...options]);
+      execFileSync(process.execPath, [inClone("scripts/release.mjs"), folder, ...options]);
     });
     after(() => rmSync(scratch, { recursive: true, force: true }));
 
@@ -93,7 +92,7 @@ for (const { title, registry, path } of RELEASES)
       const render = (...args: string[]) =>
         run("helm", "template", "rhea", "--no-hooks", "--kube-version=1.34.0", ...args);
       const values = `--set=image.registry=${registry},image.repository=${path}`;
-      assert.equal(render(CHART), render(join(ROOT, "charts/rhea"), values));
+      assert.equal(render(CHART), render(inClone("charts/rhea"), values));
       const mirrored = `mirror.example/${path}:${VERSION}`;
       assert.deepEqual(imagesIn(render(CHART, "--set=image.registry=mirror.example")), [mirrored, mirrored]);
     });

@@ -15,6 +15,7 @@ import { BackupMethods, CliMethods, KeyspaceMethods, KvMethods, PdMethods, toByt
 import { WatchRequest } from "@rhea/proto/etcd";
 import { grpcNet } from "@rhea/rpc";
 import { closersPerTest } from "@rhea/testkit";
+import { pointAfter } from "./harness/backup-agent.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, launch, until, type Running } from "./harness/process.js";
 import { newTenantCa } from "./harness/tenant-ca.js";
@@ -221,22 +222,17 @@ describe("a revoked certificate", function () {
     const [status = ""] = await freeAddresses(1);
     const agent = rheactl(mounted("agent"), `backup run --to ${at("backup")} --interval 1s --status-listen ${status}`);
     await agent.says(/archiving/, WAIT_MS);
-    const pointAfter = (sinceMs: number) =>
-      until(
-        "the agent archives a point",
-        async () => {
-          const body = (await (await fetch(`http://${status}/status`)).json()) as { latestRestorableTime?: string };
-          return Date.parse(body.latestRestorableTime ?? "") > sinceMs && body.latestRestorableTime;
-        },
-        WAIT_MS,
-      ).catch((error: unknown) => assert.fail(`${String(error)}; its log:\n${agent.said()}`));
-    const earlier = await pointAfter(0);
+    const untilPointAfter = (sinceMs: number) =>
+      until("the agent archives a point", () => pointAfter(status, sinceMs), WAIT_MS).catch((error: unknown) =>
+        assert.fail(`${String(error)}; its log:\n${agent.said()}`),
+      );
+    const earlier = await untilPointAfter(0);
     await revoke();
     await agent.says(/reading settings from PD failed.*is revoked/, WAIT_MS);
     install(fresh.root, mounted("agent"));
     await agent.says(/reading settings from PD works again/, WAIT_MS);
     // Without a write, the next point could take a minute.
-    await Promise.all([pointAfter(Date.now()), root.put("later", "v")]);
+    await Promise.all([untilPointAfter(Date.now()), root.put("later", "v")]);
     await agent.stop("SIGTERM");
 
     await kill([PD, ...STORES]);

@@ -25,7 +25,7 @@ describe("rheactl watch", function () {
 
   it("prints changes, goes on where it has ended, and follows its reader", async () => {
     const kv = await cluster.start();
-    const command = ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60000", "watch"];
+    const command = ["--pd", cluster.pd, "--timeout", "60000", "watch"];
     await namesTheOldestPosition(kv, command);
     await printsAndResumes(kv, command);
     await endsWithItsPipe(kv, command);

@@ -43,7 +43,7 @@ describe("the tools of rheactl", function () {
   it("measure, show and check a cluster, catch stale reads, and leave only the keys of others", async () => {
     const kv = await cluster.start();
     await kv.put("team/theirs", "1");
-    const flags = ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60000", "-o", "json"];
+    const flags = ["--pd", cluster.pd, "--timeout", "60000", "-o", "json"];
     const own = [...flags, "--prefix", "team/"];
 
     // A starved cluster falls behind any fixed rate, and the client then sheds calls beyond 256 outstanding ones. So

@@ -12,6 +12,7 @@ import { KvMethods, PdMethods } from "@rhea/proto";
 import { folderPerSuite } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, type Member } from "./harness/members.js";
+import { metricsOf } from "./harness/probes.js";
 import { killAll, launch, PROGRAMS, until } from "./harness/process.js";
 import { tlsFlags } from "./harness/tls-cluster.js";
 
@@ -151,7 +152,7 @@ describe("clusters that share a PD", function () {
   // A suite of its own runs last.
   describe("at the end", () => {
     it("keeps data and metrics apart, rebuilds each cluster after PD lost all, and lets one go unnoticed", async () => {
-      const metrics = async () => (await fetch(`http://${pd.status}/metrics`)).text();
+      const metrics = () => metricsOf(pd.status);
       assert.match(
         await metrics(),
         /^rhea_pd_regions 1\nrhea_pd_regions\{guest="8"\} 1\nrhea_pd_regions\{guest="9"\} 1$/m,

@@ -4,6 +4,7 @@
  * the logs and says where.
  */
 import { renameSync, rmSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { LocalStatus } from "@rhea/operator/env-node";
 import { OperatedCluster, storesOf } from "./harness/local-cluster.js";
@@ -29,7 +30,6 @@ const report = createReport();
 /** What was written while a store was killed: checked again in every later step. */
 let written: Writers | undefined;
 
-const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 const secondsSince = (ms: number) => `${((performance.now() - ms) / 1000).toFixed(1)} s`;
 
 /** Everything that the cluster was told must still be there, on full strength. */
@@ -76,7 +76,7 @@ async function split(log: StepLog): Promise<void> {
     if (routes.length >= REGIONS) break;
     const [largest] = [...health].sort((a, b) => b.approximateKeys - a.approximateKeys);
     await admin.addOperation({ kind: "split", regionId: largest?.regionId ?? 0, origin: "user", reason: "smoke test" });
-    while ((await admin.regions()).routes.length === routes.length) await pause(50);
+    while ((await admin.regions()).routes.length === routes.length) await sleep(50);
   }
   const status = await fixture.operator.until("all regions are healthy", 30_000, ({ isReady, cluster }) => {
     return isReady && (cluster.regions?.total ?? 0) >= REGIONS;
@@ -102,11 +102,11 @@ async function killWhileWriting(log: StepLog): Promise<void> {
   let victim;
   let killedMs;
   try {
-    await pause(WRITE_BEFORE_MS);
+    await sleep(WRITE_BEFORE_MS);
     victim = busiestStore(cluster.status());
     cluster.kill(victim.name, "SIGKILL");
     killedMs = performance.now();
-    await pause(WRITE_AFTER_MS);
+    await sleep(WRITE_AFTER_MS);
   } finally {
     await writers.stop();
   }

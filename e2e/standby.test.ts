@@ -1,11 +1,10 @@
 /** A primary and a standby as real processes, driven by `rheactl` alone. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import type { StandbyStatus } from "@rhea/backup";
 import type { RheaClient } from "@rhea/client";
+import { folderPerTest } from "@rhea/testkit";
 import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, killAll, launch, run, until, type Running } from "./harness/process.js";
 import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
@@ -58,22 +57,21 @@ const contentOf = async (kv: RheaClient) =>
 
 describe("a standby", function () {
   this.timeout(480_000);
-  let [folder, to] = ["", ""];
+  let to = "";
   let east: Site;
   let west: Site;
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-standby-"));
-    for (const name of ["key", "other-key"]) writeFileSync(join(folder, name), randomBytes(32).toString("hex"));
-    to = `--to ${folder}/backups --encryption-key-file ${folder}/key`;
-    [east, west] = await Promise.all([startSite(folder, "east"), startSite(folder, "west")]);
+    for (const name of ["key", "other-key"]) writeFileSync(at(name), randomBytes(32).toString("hex"));
+    to = `--to ${at("backups")} --encryption-key-file ${at("key")}`;
+    [east, west] = await Promise.all([startSite(at(), "east"), startSite(at(), "west")]);
     await east.kv.putAll(Array.from({ length: 5_000 }, (_, i) => ({ key: `n/${i}`, value: `v${i}` })));
     await (await east.agent(to)).says(/restorable/, WAIT_MS);
   });
   afterEach(async () => {
     await Promise.all([east.hand.close(), west.hand.close()]);
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
+  const at = folderPerTest();
 
   itWithEtcd("takes over everything in a switchover, and fences its primary in a forced failover", async () => {
     await west.agent(`${to} --standby`);
@@ -127,8 +125,8 @@ describe("a standby", function () {
   });
 
   it("refuses a wrong location, a wrong key and a cluster with data, and changes nothing", async () => {
-    mkdirSync(join(folder, "elsewhere"));
-    await west.agent(`--to ${folder}/elsewhere --standby`);
+    mkdirSync(at("elsewhere"));
+    await west.agent(`--to ${at("elsewhere")} --standby`);
     await says(west, /no complete backup of another cluster/);
     await west.agent(`${to.replace(/key$/, "other-key")} --standby`);
     await says(west, /encrypt/);
@@ -136,6 +134,6 @@ describe("a standby", function () {
     await west.agent(`${to} --standby`);
     await says(west, /has data of its own/);
     assert.deepEqual(await contentOf(west.kv), [["own", Buffer.from("1")]]);
-    assert.ok(!["backups", "elsewhere"].some((name) => existsSync(join(folder, name, "sites"))));
+    assert.ok(!["backups", "elsewhere"].some((name) => existsSync(at(name, "sites"))));
   });
 });

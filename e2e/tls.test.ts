@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import * as tls from "node:tls";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { callerUri, type RpcChannel, type TlsFiles } from "@rhea/common";
@@ -15,6 +14,7 @@ import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
 import { exportedExpiry, expiryIn } from "./harness/certificate-expiry.js";
 import { launchMember, ready } from "./harness/members.js";
+import { servedSerial } from "./harness/probes.js";
 import { killAll, PROGRAMS, run, until, rheactlOutput } from "./harness/process.js";
 import { CLUSTER_ID, STORES, untilReplicated, tlsFlags } from "./harness/tls-cluster.js";
 
@@ -92,15 +92,10 @@ describe("a cluster under TLS", function () {
     return { caFile: caFile ?? "", certFile: certFile ?? "", keyFile: keyFile ?? "" };
   };
   /** The serial number that a process shows to a new connection. */
-  const shown = (name: string): Promise<string | undefined> =>
-    new Promise((resolve) => {
-      const [host = "", port = ""] = (addresses.get(name) ?? "").split(":");
-      const socket = tls.connect({ host, port: Number(port), rejectUnauthorized: false, ALPNProtocols: ["h2"] }, () => {
-        resolve(socket.getPeerCertificate().serialNumber);
-        socket.destroy();
-      });
-      socket.on("error", () => resolve(undefined));
-    });
+  const shown = (name: string): Promise<string | undefined> => {
+    const [host = "", port = ""] = (addresses.get(name) ?? "").split(":");
+    return servedSerial({ host, port: Number(port) }).catch(() => undefined);
+  };
 
   const start = async (role: "pd" | "store", name: string, ca: KeyPair, more: readonly string[]): Promise<void> => {
     const flags = ["--log-level", "warn", ...tlsFlags(await install(name, ca, [ca])), ...more];

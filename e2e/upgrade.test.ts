@@ -9,7 +9,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { TRANSACTION_PROCEDURE } from "@rhea/history";
@@ -17,12 +17,13 @@ import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { setBoundary } from "./harness/boundaries.js";
 import { ready, type Member } from "./harness/members.js";
+import { inClone } from "./harness/page.js";
+import { pageOf } from "./harness/probes.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { startCounters } from "./consistency/counters.js";
 import { MIXED_BOUNDARIES, startMixedClients } from "./consistency/mixed-clients.js";
 import { untilHealthy } from "./smoke/fixture.js";
 
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** The last release of the feature level before. */
 const PREVIOUS_RELEASE = "b3dffb25";
 const COUNTERS = 30;
@@ -41,7 +42,9 @@ const REPLICATED = [
 
 /** Undefined where the history does not reach back so far. */
 function previousRelease(): string | undefined {
-  return spawnSync("git", ["-C", ROOT, "cat-file", "-e", PREVIOUS_RELEASE]).status === 0 ? PREVIOUS_RELEASE : undefined;
+  return spawnSync("git", ["-C", inClone("."), "cat-file", "-e", PREVIOUS_RELEASE]).status === 0
+    ? PREVIOUS_RELEASE
+    : undefined;
 }
 
 /** The last region is to be merged into the one before it. */
@@ -91,7 +94,7 @@ describe("an upgrade from the feature level before", function () {
       );
       this.skip();
     }
-    const built = await run(join(ROOT, "images/check-out.mjs"), [commit, checkout], { timeoutMs: 500_000 });
+    const built = await run(inClone("images/check-out.mjs"), [commit, checkout], { timeoutMs: 500_000 });
     assert.equal(built.code, 0, built.err);
     assert(existsSync(old.store));
     writeFileSync(keyFile, "of this cluster alone");
@@ -120,8 +123,7 @@ describe("an upgrade from the feature level before", function () {
     ]);
     parts.set(name, await ready(process, 60_000));
   };
-  const page = async (name: string, path: string) =>
-    (await fetch(`http://${parts.get(name)?.status ?? ""}${path}`)).text();
+  const page = (name: string, path: string) => pageOf(parts.get(name)?.status ?? "", path);
   /** The feature level that a store writes; builds without that figure are of level 1. */
   const levelOf = async (name: string): Promise<number> =>
     Number(/^rhea_store_feature_level (\d+)$/m.exec(await page(name, "/metrics"))?.[1] ?? 1);

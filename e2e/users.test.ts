@@ -1,6 +1,7 @@
 /** Teams share a cluster of real processes: each reaches its own prefixes, and nothing else. */
 import assert from "node:assert/strict";
 import type { RheaClient } from "@rhea/client";
+import { metricsOf } from "./harness/probes.js";
 import { killAll } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
@@ -89,8 +90,8 @@ describe("users of a cluster", function () {
     await cluster.start(STORES);
     assert.equal((await eve.get("own/1"))?.toString(), "kept");
     await assert.rejects(eve.get("secret/1"), DENIED);
-    const metrics = await fetch(`http://${cluster.address(STORES[0] ?? "", "status")}/metrics`);
-    assert.match(await metrics.text(), /^rhea_store_tenant_weight\{kind="user",tenant="eve"\} 2$/m);
+    const metrics = await metricsOf(cluster.address(STORES[0] ?? "", "status"));
+    assert.match(metrics, /^rhea_store_tenant_weight\{kind="user",tenant="eve"\} 2$/m);
     await cluster.start([PD]);
     assert.equal((await root.admin.clusterInfo()).config?.users?.list[0]?.name, "eve");
   });

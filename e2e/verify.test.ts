@@ -32,8 +32,7 @@ describe("replicas that differ", function () {
   this.timeout(240_000);
   const cluster = suiteCluster("odd");
   const verify = async (...args: string[]) => {
-    const pd = cluster.running?.status().pd.join(",") ?? "";
-    const { code, out, err } = await run(PROGRAMS.rheactl, ["--pd", pd, "-o", "json", "verify", ...args]);
+    const { code, out, err } = await run(PROGRAMS.rheactl, ["--pd", cluster.pd, "-o", "json", "verify", ...args]);
     assert.ok(out.startsWith("["), err);
     return { code, err, findings: JSON.parse(out) as Finding[] };
   };

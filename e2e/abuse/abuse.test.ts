@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { RheaClient } from "@rhea/client";
 import { KvMethods, PdMethods, RaftMethods, type Region, type Store } from "@rhea/proto";
+import { pageOf } from "../harness/probes.js";
 import { isAlive, killAll, until } from "../harness/process.js";
 import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated } from "../harness/tls-cluster.js";
 import { RawCaller } from "./caller.js";
@@ -55,8 +56,7 @@ describe("a cluster that is abused", function () {
         : to.address;
     return caller.send(address, method, make(method, subject, choose));
   };
-  const page = async (member: string, path: string) =>
-    (await fetch(`http://${cluster.address(member, "status")}${path}`)).text();
+  const page = (member: string, path: string) => pageOf(cluster.address(member, "status"), path);
   const checkWhole = async () => {
     for (const [name, running] of cluster.processes)
       assert.ok(isAlive(running.pid), `${name} ended: ${running.said().slice(-1_500)}`);

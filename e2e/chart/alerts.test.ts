@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
-import { areInstalled, render } from "../harness/helm.js";
+import { render } from "../harness/helm.js";
+import { areInstalled } from "../harness/process.js";
 import { ALERT_CASES, type Input } from "./alert-cases.js";
 
 /** Longer than any alert's `for`. */

@@ -9,9 +9,9 @@ import { pickPort } from "@rhea/operator/env-node";
 import { createPlatformMetrics } from "@rhea/operator/kubernetes";
 import { Registry } from "prom-client";
 import { Connection } from "../harness/etcd-connection.js";
-import { CHART, areInstalled } from "../harness/helm.js";
+import { CHART } from "../harness/helm.js";
 import { KeyspaceCluster } from "../harness/keyspace-cluster.js";
-import { until } from "../harness/process.js";
+import { areInstalled, until } from "../harness/process.js";
 
 const VARIABLES: Readonly<Record<string, string>> = {
   $namespace: "kv",

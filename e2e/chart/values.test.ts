@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
 import { parseAllDocuments } from "yaml";
-import { CHART, areInstalled, render, type Manifest } from "../harness/helm.js";
+import { CHART, render, type Manifest } from "../harness/helm.js";
 import { inClone } from "../harness/page.js";
+import { areInstalled } from "../harness/process.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 type Container = Fields & { args: string[]; env: object[]; volumeMounts: object[] };

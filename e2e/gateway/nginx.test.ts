@@ -7,9 +7,8 @@ import { listenOn } from "@rhea/common/env-node";
 import { embed } from "@rhea/embedded";
 import { folderPerSuite } from "@rhea/testkit";
 import { freeAddresses } from "../harness/hand-cluster.js";
-import { areInstalled } from "../harness/helm.js";
 import { startNginx, type Nginx } from "../harness/nginx.js";
-import { PROGRAMS, killAll, launch, until, type Running } from "../harness/process.js";
+import { PROGRAMS, areInstalled, killAll, launch, until, type Running } from "../harness/process.js";
 
 const WATCHER = `
   const source = new EventSource(process.argv[1]);

@@ -1,5 +1,5 @@
 /** Renders charts with the real Helm. Tests only. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { parseAllDocuments } from "yaml";
 import { inClone } from "./page.js";
 
@@ -14,11 +14,6 @@ export interface Manifest<Spec = unknown> {
     readonly annotations?: Readonly<Record<string, string>>;
   };
   readonly spec: Spec;
-}
-
-/** Whether all programs are on the PATH. */
-export function areInstalled(...programs: readonly string[]): boolean {
-  return programs.every((program) => spawnSync(program, ["--help"]).error === undefined);
 }
 
 /** Renders the release `rhea` in `rhea-system`. Throws if Helm fails or the output has a duplicate key. */

@@ -51,6 +51,11 @@ export class OperatedCluster {
     return this.running ?? assert.fail("the cluster does not run");
   }
 
+  /** The value for `--pd`. */
+  get pd(): string {
+    return this.operator.status().pd.join();
+  }
+
   /** Replaces the cluster file. */
   write(...documents: readonly (object | string)[]): void {
     const texts = documents.map((each) => (typeof each === "string" ? each : JSON.stringify(each)));
@@ -90,7 +95,7 @@ export class OperatedCluster {
 
   /** Runs a command that must succeed, and returns its output. */
   rheactl(args: readonly string[], input?: string): Promise<string> {
-    return rheactlOutput(["--pd", this.operator.status().pd.join(), "--timeout", "60s", ...args], { input });
+    return rheactlOutput(["--pd", this.pd, "--timeout", "60s", ...args], { input });
   }
 
   async stop(): Promise<void> {

@@ -1,20 +1,18 @@
 /** Built programs as a user runs them: their output, exit codes and signals. Tests only. */
-import { spawn, type ChildProcess } from "node:child_process";
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { cpSync, readFileSync, rmSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { memberEnvironmentOn } from "@rhea/common";
-
-const at = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
+import { inClone } from "./page.js";
 
 /** What can be run; by `npm run build`. */
 export const PROGRAMS = {
-  start: at("operator/dist/bin/rhea-local.js"),
-  rhea: at("operator/dist/bin/rhea.js"),
-  rheactl: at("cli/dist/bin/rheactl.js"),
-  store: at("store/dist/bin/rhea-store.js"),
-  pd: at("pd/dist/bin/rhea-pd.js"),
-  gateway: at("gateway/dist/bin/rhea-gateway.js"),
+  start: inClone("operator/dist/bin/rhea-local.js"),
+  rhea: inClone("operator/dist/bin/rhea.js"),
+  rheactl: inClone("cli/dist/bin/rheactl.js"),
+  store: inClone("store/dist/bin/rhea-store.js"),
+  pd: inClone("pd/dist/bin/rhea-pd.js"),
+  gateway: inClone("gateway/dist/bin/rhea-gateway.js"),
 };
 
 export interface Ended {
@@ -123,6 +121,11 @@ export async function rheactlOutput(args: readonly string[], options: Parameters
   const { code, out, err } = await run(PROGRAMS.rheactl, args, { timeoutMs: 90_000, ...options });
   if (code !== 0) throw new Error(`rheactl ${args.join(" ")} ended with ${code}:\n${out}${err}`);
   return out;
+}
+
+/** Whether all programs are on the PATH. */
+export function areInstalled(...programs: readonly string[]): boolean {
+  return programs.every((program) => spawnSync(program, ["--help"]).error === undefined);
 }
 
 export function signalIfRunning(pid: number, signal: NodeJS.Signals): void {

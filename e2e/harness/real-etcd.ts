@@ -1,12 +1,11 @@
 /** etcd's own programs, of whichever version is on the PATH. */
-import { execFile, spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { promisify } from "node:util";
 import { freeAddresses } from "./hand-cluster.js";
-import { until } from "./process.js";
+import { areInstalled, until } from "./process.js";
 
-export const isOnPath = (program: string): boolean => spawnSync(program, ["--help"]).error === undefined;
-const hasEtcd = isOnPath("etcd") && isOnPath("etcdctl");
+const hasEtcd = areInstalled("etcd", "etcdctl");
 const running = new Map<ChildProcess, Promise<unknown>>();
 
 /** As `it`, and skipped without etcd. */
@@ -32,7 +31,7 @@ export function etcdctl(url: string, line: string, input?: string): Promise<stri
 
 /** Before 3.5, etcdctl did its work. */
 export function etcdutl(...args: readonly string[]): Promise<string> {
-  return output(isOnPath("etcdutl") ? "etcdutl" : "etcdctl", args);
+  return output(areInstalled("etcdutl") ? "etcdutl" : "etcdctl", args);
 }
 
 /** All keys, as etcdctl shows them in JSON, and the newest revision. */

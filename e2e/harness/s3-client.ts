@@ -1,18 +1,17 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { promisify } from "node:util";
+import { listenOnLoopback } from "@rhea/testkit";
 
 /** Checks that an installed rheactl finds its bundle of the AWS SDK, and that the SDK prints no warning. */
 export async function checkS3Client(rheactl: string, node = process.execPath): Promise<void> {
   const server = createServer((_request, response) =>
     response.writeHead(404).end("<Error><Code>NoSuchBucket</Code></Error>"),
   );
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  const port = await listenOnLoopback(server);
   const env = {
-    AWS_ENDPOINT_URL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
     AWS_ACCESS_KEY_ID: "id",
     AWS_SECRET_ACCESS_KEY: "secret",
     AWS_EC2_METADATA_DISABLED: "true",

@@ -7,6 +7,7 @@ import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "@rhea/testkit";
+import { responseTo } from "../../harness/probes.js";
 
 const READY_TIMEOUT_MS = 90_000;
 const REQUEST_TIMEOUT_MS = 60_000;
@@ -90,10 +91,7 @@ export class Apiserver {
   /** Sends a request and returns the response as a stream. */
   open(method: string, path: string, body?: object, signal?: AbortSignal): Promise<IncomingMessage> {
     const headers = { authorization: `Bearer ${TOKEN}`, "content-type": "application/json" };
-    return new Promise((resolve, reject) => {
-      request({ host: "127.0.0.1", port: this.#port, method, path, agent, headers, signal }, resolve)
-        .on("error", reject)
-        .end(body && JSON.stringify(body));
-    });
+    const sent = request({ host: "127.0.0.1", port: this.#port, method, path, agent, headers, signal });
+    return responseTo(sent, body && JSON.stringify(body));
   }
 }

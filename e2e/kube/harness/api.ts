@@ -115,21 +115,18 @@ export async function listObjects<T extends KubeObject>(kind: Kind, namespace: s
 }
 
 export interface ApplyOptions {
-  /** Default "e2e". */
-  readonly fieldManager?: string;
-  /** Whether fields of other managers are taken over; default true. */
-  readonly force?: boolean;
   /** Whether the API server only checks; default false. */
   readonly dryRun?: boolean;
 }
 
+/** Applies an object server-side, and takes over the fields of other managers. */
 export function applyObject<T extends KubeObject>(
   kind: Kind,
   namespace: string,
   object: KubeObject,
-  { fieldManager = "e2e", force = true, dryRun = false }: ApplyOptions = {},
+  { dryRun = false }: ApplyOptions = {},
 ): Promise<T> {
-  const query = `fieldManager=${fieldManager}&force=${String(force)}${dryRun ? "&dryRun=All" : ""}`;
+  const query = `fieldManager=e2e&force=true${dryRun ? "&dryRun=All" : ""}`;
   const path = `${pathOf(kind, namespace, object.metadata.name)}?${query}`;
   return json({ method: "PATCH", path, body: object, contentType: "application/apply-patch+yaml" });
 }
@@ -145,9 +142,8 @@ export function patchObject<T extends KubeObject>(
   namespace: string,
   name: string,
   patch: unknown,
-  subresource?: string,
 ): Promise<T> {
-  const path = pathOf(kind, namespace, name) + (subresource === undefined ? "" : `/${subresource}`);
+  const path = pathOf(kind, namespace, name);
   return json({ method: "PATCH", path, body: patch, contentType: "application/merge-patch+json" });
 }
 

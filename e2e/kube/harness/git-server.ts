@@ -1,11 +1,10 @@
 /** A git repository that clients can clone from a loopback port, with git's smart HTTP protocol. */
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { listenOnLoopback } from "@rhea/testkit";
 import { mustRun } from "./command.js";
 
 export interface GitServer {
@@ -35,9 +34,9 @@ export async function startGitServer(): Promise<GitServer> {
     request.pipe(child.stdin).on("error", (error) => response.destroy(error));
     child.stdout.pipe(response);
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  const port = await listenOnLoopback(server);
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/repository.git`,
+    url: `http://127.0.0.1:${port}/repository.git`,
     folder,
     git,
     close() {

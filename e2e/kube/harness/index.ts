@@ -3,7 +3,7 @@
  * and load. It runs inside `cluster exec`, where addresses and names of the cluster answer; `e2e/kube/run.mjs` sets it
  * up. It decides nothing about the order of specs, and holds no expectations about the operator.
  */
-export { useLane } from "./lane.js";
+export { PLUGIN, useLane } from "./lane.js";
 export type { Lane, LaneOptions, PodOptions } from "./lane.js";
 export { conditionOf } from "./rhea-cluster.js";
 export type { RheaClusterHandle, RheaClusterObject, RheaStoreObject, StoreStatus } from "./rhea-cluster.js";

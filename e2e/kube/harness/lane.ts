@@ -3,6 +3,7 @@
  * and removed after the last.
  */
 import { randomBytes } from "node:crypto";
+import { inClone } from "../../harness/page.js";
 import * as api from "./api.js";
 import { mustRun, runProgram, type Ended, type RunOptions } from "./command.js";
 import { dump } from "./dump.js";
@@ -13,6 +14,7 @@ import { installOperator } from "./operator.js";
 import { RheaClusterHandle } from "./rhea-cluster.js";
 import { until } from "./wait.js";
 
+export const PLUGIN = inClone("cli/bin/kubectl-rhea.mjs");
 const SETUP_MS = 240_000;
 const REMOVAL_MS = 90_000;
 /** By this the runner finds namespaces that an earlier run kept. */
@@ -36,13 +38,10 @@ export interface LaneOptions {
 }
 
 export interface PodOptions {
-  readonly image?: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Secrets to mount: name of the Secret to path. */
   readonly secrets?: Readonly<Record<string, string>>;
   readonly writable?: readonly string[];
-  readonly labels?: Readonly<Record<string, string>>;
-  readonly nodeName?: string;
   readonly gracePeriodSeconds?: number;
 }
 
@@ -106,8 +105,8 @@ export class Lane {
   }
 
   /** Changes fields by a JSON merge patch. */
-  patch<T extends KubeObject>(kind: Kind, name: string, patch: unknown, subresource?: string): Promise<T> {
-    return api.patchObject<T>(kind, this.namespace, name, patch, subresource);
+  patch<T extends KubeObject>(kind: Kind, name: string, patch: unknown): Promise<T> {
+    return api.patchObject<T>(kind, this.namespace, name, patch);
   }
 
   /** Deletes an object; fine where there is none. With `waitMs` it resolves when it, by its uid, is gone. */
@@ -128,17 +127,18 @@ export class Lane {
     return mustRun("kubectl", ["--namespace", this.namespace, ...args], options);
   }
 
+  /** Runs `kubectl rhea` in this namespace. */
+  plugin(args: readonly string[], options?: RunOptions): Promise<Ended> {
+    return runProgram(process.execPath, [PLUGIN, "--namespace", this.namespace, ...args], options);
+  }
+
   /** Runs a program in a running pod: no shell, the image has none. */
   exec(pod: string, command: readonly string[], options?: RunOptions): Promise<Ended> {
     return runProgram("kubectl", ["--namespace", this.namespace, "exec", pod, "--", ...command], options);
   }
 
-  logs(
-    pod: string,
-    { previous = false, tail }: { readonly previous?: boolean; readonly tail?: number } = {},
-  ): Promise<string> {
-    const query = `previous=${String(previous)}${tail === undefined ? "" : `&tailLines=${tail}`}`;
-    return api.getRaw(`${pathOf("Pod", this.namespace, pod)}/log?${query}`);
+  logs(pod: string, { tail }: { readonly tail?: number } = {}): Promise<string> {
+    return api.getRaw(`${pathOf("Pod", this.namespace, pod)}/log${tail === undefined ? "" : `?tailLines=${tail}`}`);
   }
 
   /** Starts a pod of the image under test, at the restricted profile, which is not restarted. */
@@ -148,12 +148,11 @@ export class Lane {
     await this.apply({
       apiVersion: "v1",
       kind: "Pod",
-      metadata: { name, labels: options.labels ?? {} },
+      metadata: { name },
       spec: {
         restartPolicy: "Never",
         automountServiceAccountToken: false,
         terminationGracePeriodSeconds: options.gracePeriodSeconds ?? 30,
-        ...(options.nodeName === undefined ? {} : { nodeName: options.nodeName }),
         securityContext: { fsGroup: 65532 },
         volumes: [
           ...secrets.map(([secretName]) => ({ name: secretName, secret: { secretName } })),
@@ -162,7 +161,7 @@ export class Lane {
         containers: [
           {
             name: "main",
-            image: options.image ?? image(),
+            image: image(),
             imagePullPolicy: "IfNotPresent",
             command,
             env: Object.entries(options.env ?? {}).map(([key, value]) => ({ name: key, value })),
@@ -181,11 +180,11 @@ export class Lane {
   async run(
     name: string,
     command: readonly string[],
-    { timeoutMs = 60_000, ...options }: PodOptions & { readonly timeoutMs?: number } = {},
+    options: PodOptions = {},
   ): Promise<{ readonly code: number; readonly out: string }> {
     await this.startPod(name, command, options);
     try {
-      const code = await this.exitCode(name, timeoutMs);
+      const code = await this.exitCode(name);
       return { code, out: await this.logs(name) };
     } finally {
       await this.remove("Pod", name, { gracePeriodSeconds: 0 });

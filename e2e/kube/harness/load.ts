@@ -5,6 +5,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 
+const READ_RATIO = 0.5;
+const VALUE_BYTES = 64;
+
 export interface LoadOptions {
   /** Loops that run side by side, each with keys of its own; default 4. */
   readonly writers?: number;
@@ -12,12 +15,8 @@ export interface LoadOptions {
   readonly keysPerWriter?: number;
   /** Pause of a loop between two operations, in ms; default 20. */
   readonly pauseMs?: number;
-  /** Share of reads; default 0.5. */
-  readonly readRatio?: number;
   /** Default "load/". Two loads at once need different ones. */
   readonly prefix?: string;
-  /** Bytes that a value is filled up to; default 64. */
-  readonly valueBytes?: number;
 }
 
 export interface LoadResult {
@@ -122,14 +121,14 @@ const numberOf = (value: Buffer | undefined): number =>
 
 /** Starts load. Resolves once every key has been written. Keys that exist are overwritten. */
 export async function startLoad(client: RheaClient, options: LoadOptions = {}): Promise<Load> {
-  const { writers = 4, keysPerWriter = 8, pauseMs = 20, readRatio = 0.5, prefix = "load/", valueBytes = 64 } = options;
+  const { writers = 4, keysPerWriter = 8, pauseMs = 20, prefix = "load/" } = options;
   const tally = new Tally();
   const wrong: string[] = [];
   let isStopping = false;
 
   const write = async (track: Track) => {
     const value = track.next();
-    const text = String(value).padEnd(valueBytes, " ");
+    const text = String(value).padEnd(VALUE_BYTES, " ");
     await tally.attempt(
       async () => {
         await client.put(track.key, text);
@@ -157,7 +156,7 @@ export async function startLoad(client: RheaClient, options: LoadOptions = {}): 
     for (let turn = 0; !isStopping; turn++) {
       const track = tracks[turn % tracks.length];
       if (track === undefined) return;
-      await ((turn * 0.618_034) % 1 < readRatio ? read(track) : write(track));
+      await ((turn * 0.618_034) % 1 < READ_RATIO ? read(track) : write(track));
       if (pauseMs > 0) await delay(pauseMs);
     }
   };

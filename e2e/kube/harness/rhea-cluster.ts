@@ -20,11 +20,8 @@ export interface StoreStatus {
   readonly id?: number;
   readonly state?: string;
   readonly ready?: boolean;
-  readonly leaders?: number;
   readonly regions?: number;
   readonly node?: string;
-  readonly pendingPeers?: number;
-  readonly drainedRatio?: number | string;
 }
 
 /** A RheaCluster, as far as specs look into it. */
@@ -55,7 +52,6 @@ export interface RheaStoreObject extends KubeObject {
     readonly storeId?: number;
     readonly state?: string;
     readonly ready?: boolean;
-    readonly leaders?: number;
     readonly regions?: number;
     readonly node?: string;
     readonly message?: string;
@@ -130,6 +126,12 @@ export class RheaClusterHandle {
         conditionOf(cluster, type)?.status === status,
       timeoutMs,
     );
+  }
+
+  /** Waits until the message of a condition matches. */
+  untilSays(type: string, pattern: RegExp, timeoutMs: number): Promise<RheaClusterObject> {
+    const says = (cluster: RheaClusterObject) => pattern.test(conditionOf(cluster, type)?.message ?? "");
+    return this.until(`${type} says ${String(pattern)}`, says, timeoutMs);
   }
 
   /** Waits until what was applied last is Ready and nothing is left to do. */

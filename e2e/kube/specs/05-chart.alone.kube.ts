@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { parseAllDocuments } from "yaml";
+import { resource } from "../../harness/local-cluster.js";
 import { image, installOperator, mustRun, runProgram, useLane, type KubeObject } from "../harness/index.js";
 
 const CHARTS = fileURLToPath(new URL("../../../charts/", import.meta.url));
@@ -145,12 +146,7 @@ describe("chart", () => {
   });
 
   it("leaves the kinds and the clusters when it is uninstalled, and takes them over again", async () => {
-    await lane.apply({
-      apiVersion: "rheakv.io/v1alpha1",
-      kind: "RheaCluster",
-      metadata: { name: "left" },
-      spec: { mode: "Paused", stores: { replicas: 3 } },
-    });
+    await lane.apply(resource("RheaCluster", "left", { mode: "Paused", stores: { replicas: 3 } }));
     try {
       await helm("uninstall", "rhea", "--namespace", NAMESPACE, "--wait", "--timeout", "120s");
       for (const name of CRDS) assert.ok(await lane.get("CustomResourceDefinition", name), name);

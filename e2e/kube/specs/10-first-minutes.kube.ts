@@ -8,7 +8,7 @@ import {
   KubeApiError,
   note,
   operatorPods,
-  runProgram,
+  PLUGIN,
   sleep,
   timed,
   until,
@@ -19,7 +19,6 @@ import {
 } from "../harness/index.js";
 
 const EXAMPLE = fileURLToPath(new URL("../../../examples/rheacluster.yaml", import.meta.url));
-const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
 /** Objects that the operator writes: none may change while nothing happens. */
 const OWNED = [
   "Pod",
@@ -35,8 +34,7 @@ const OWNED = [
 describe("first minutes", () => {
   const lane = useLane({ operator: true });
   const demo = () => lane.rheaCluster("demo");
-  const plugin = (...args: readonly string[]) =>
-    runProgram(process.execPath, [PLUGIN, "--namespace", lane.namespace, ...args]);
+  const plugin = (...args: readonly string[]) => lane.plugin(args);
   const versions = async () => {
     const objects = await Promise.all(OWNED.map((kind) => lane.list<KubeObject>(kind)));
     return objects
@@ -104,9 +102,7 @@ describe("first minutes", () => {
     assert.match((await plugin("status", "demo")).out, /demo: Ready for/);
     assert.equal((await plugin("plan", "demo")).out, "nothing to do\n");
     assert.match((await plugin("explain", "demo", "demo-store-0")).out, /demo-store-0 is Up/);
-    const shell = await runProgram(process.execPath, [PLUGIN, "--namespace", lane.namespace, "shell", "demo"], {
-      input: "put shell 1\nget shell\n",
-    });
+    const shell = await lane.plugin(["shell", "demo"], { input: "put shell 1\nget shell\n" });
     assert.equal(shell.out, "1\n", shell.err);
   });
 
@@ -154,7 +150,7 @@ describe("first minutes", () => {
           : "RheaCluster";
       const objectName = object.metadata?.name ?? "";
       const put = async (value: object, dryRun: boolean) =>
-        lane.apply(value as Parameters<typeof lane.apply>[0], { dryRun, force: true });
+        lane.apply(value as Parameters<typeof lane.apply>[0], { dryRun });
       if (old !== undefined)
         await put({ ...old, spec: { ...old.spec, ...(kind === "RheaCluster" ? { mode: "Paused" } : {}) } }, false);
       const said = await put({ ...object, spec: { ...object.spec } }, true).then(

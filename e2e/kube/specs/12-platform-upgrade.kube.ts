@@ -6,7 +6,6 @@ import type { RheaClient } from "@rhea/client";
 import { PeerRole } from "@rhea/proto";
 import {
   checksum,
-  conditionOf,
   enforcePlatformAdmission,
   FIRST_UID,
   image,
@@ -59,12 +58,7 @@ describe("a managed platform", () => {
     lane.kubectl(["exec", pod, "-c", "store", "--", "node", "-p", script]);
   const firstStore = async () => (await demo.pods("store"))[0]?.metadata.name ?? assert.fail("no store pod");
   const uids = async () => (await demo.pods()).map(({ metadata }) => metadata.uid);
-  const untilBlocked = (pattern: RegExp) =>
-    demo.until(
-      `Blocked says ${String(pattern)}`,
-      (c) => pattern.test(conditionOf(c, "Blocked")?.message ?? ""),
-      90_000,
-    );
+  const untilBlocked = (pattern: RegExp) => demo.untilSays("Blocked", pattern, 90_000);
 
   /**
    * Waits for `count` stores, none of them `gone`. Then checks placement by PD's routes and the pods, independently of

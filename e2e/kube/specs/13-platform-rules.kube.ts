@@ -1,5 +1,6 @@
 /** What platforms demand of a cluster's objects: required labels, a private registry, and declared protocols. */
 import assert from "node:assert/strict";
+import { resource } from "../../harness/local-cluster.js";
 import { conditionOf, image, requireLabel, until, useLane, type KubeObject } from "../harness/index.js";
 
 const RESOURCES = [
@@ -80,12 +81,7 @@ describe("a platform's rules", () => {
       gateway: { replicas: 1 },
       users: [{ name: "app", grants: [{ prefix: "app/", access: "read" }] }],
     });
-    await lane.apply({
-      apiVersion: "rheakv.io/v1alpha1",
-      kind: "RheaKeyspace",
-      metadata: { name: "apps" },
-      spec: { clusterName: "demo" },
-    });
+    await lane.apply(resource("RheaKeyspace", "apps", { clusterName: "demo" }));
     await demo.untilReady(240_000);
     await until("the keyspace has its Secret", () => lane.get("Secret", "apps-etcd"), 60_000);
     await untilEverywhere("platform", "ops");

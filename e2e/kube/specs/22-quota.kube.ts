@@ -1,12 +1,11 @@
 /** A cluster grows and shrinks with its data under a tight pod quota, and under load. */
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import {
   checksum,
-  conditionOf,
   mustRun,
   note,
+  PLUGIN,
   startLoad,
   until,
   useLane,
@@ -14,7 +13,6 @@ import {
   type Load,
 } from "../harness/index.js";
 
-const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
 const DATA = { start: "data/", end: "data0" };
 const MEMBERS = ["demo-pd-0", "demo-store-0", "demo-store-1", "demo-store-2"];
 const WAIT_MS = 150_000;
@@ -47,8 +45,7 @@ describe("a tight quota", () => {
   const plugin = (command: string) =>
     mustRun(process.execPath, [PLUGIN, "--namespace", lane.namespace, command, "demo"]);
   const podNames = async () => (await demo.pods()).map(({ metadata }) => metadata.name);
-  const untilSays = (type: string, pattern: RegExp) =>
-    demo.until(`${type} says ${String(pattern)}`, (c) => pattern.test(conditionOf(c, type)?.message ?? ""), WAIT_MS);
+  const untilSays = (type: string, pattern: RegExp) => demo.untilSays(type, pattern, WAIT_MS);
 
   async function settles(stores: number): Promise<void> {
     await demo.until(

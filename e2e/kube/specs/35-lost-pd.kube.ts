@@ -2,25 +2,12 @@
  * All pods and volumes of the placement driver are gone: the stores serve on, and one command brings everything back.
  */
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
-import {
-  checksum,
-  conditionOf,
-  note,
-  runProgram,
-  startLoad,
-  timed,
-  useLane,
-  type KubeObject,
-} from "../harness/index.js";
-
-const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
+import { checksum, conditionOf, note, startLoad, timed, useLane, type KubeObject } from "../harness/index.js";
 
 describe("a placement driver that lost all of its volumes", () => {
   const lane = useLane({ operator: true });
   const demo = () => lane.rheaCluster("demo");
-  const plugin = (...args: readonly string[]) =>
-    runProgram(process.execPath, [PLUGIN, "--namespace", lane.namespace, "--timeout", "20000", ...args]);
+  const plugin = (...args: readonly string[]) => lane.plugin(["--timeout", "20000", ...args]);
   const range = { start: "data/", end: "data0" };
   let before: Awaited<ReturnType<typeof checksum>>;
 

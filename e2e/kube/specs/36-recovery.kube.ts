@@ -1,15 +1,13 @@
 /** `kubectl rhea recover` after two of three volumes are lost, and on volume copies of a running cluster. */
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
+import { resource } from "../../harness/local-cluster.js";
 import {
   checksum,
-  conditionOf,
   etcdGet,
   etcdPut,
   keyspaceFiles,
   needsNodes,
   note,
-  runProgram,
   sleep,
   startNumberedWrites,
   timed,
@@ -19,14 +17,8 @@ import {
   type Manifest,
 } from "../harness/index.js";
 
-const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
 const SPEC = { pd: { replicas: 1 }, stores: { replicas: 3 }, etcd: { enabled: true } };
-const KEYSPACE = {
-  apiVersion: "rheakv.io/v1alpha1",
-  kind: "RheaKeyspace",
-  metadata: { name: "apps" },
-  spec: { clusterName: "demo" },
-};
+const KEYSPACE = resource("RheaKeyspace", "apps", { clusterName: "demo" });
 const DATA = { start: "data/", end: "data0" };
 /** Long enough for the later copies to record that the earlier ones are stale. */
 const COPY_GAP_MS = 2_000;
@@ -39,16 +31,8 @@ describe("forced recovery", () => {
   let lastNumber = -1;
 
   const recover = (flags: readonly string[], input = "") =>
-    runProgram(process.execPath, [PLUGIN, "-n", lane.namespace, "recover", "demo", ...flags], {
-      input,
-      timeoutMs: 180_000,
-    });
-  const untilBlocked = () =>
-    demo.until(
-      "Blocked names the command",
-      (c) => /kubectl rhea recover demo/.test(conditionOf(c, "Blocked")?.message ?? ""),
-      90_000,
-    );
+    lane.plugin(["recover", "demo", ...flags], { input, timeoutMs: 180_000 });
+  const untilBlocked = () => demo.untilSays("Blocked", /kubectl rhea recover demo/, 90_000);
 
   async function assertHealthy(): Promise<void> {
     const { status } = await demo.untilReady(60_000);

@@ -4,9 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
+import { folderPerSuite } from "@rhea/testkit";
 import { stringify } from "yaml";
 import { CONFIG_MAPS, configMap, list } from "../../etcd-judges/kube-apiserver/config-maps.js";
 import { Apiserver, writeCredentials } from "../../etcd-judges/kube-apiserver/server.js";
@@ -39,7 +38,7 @@ type Backup = KubeObject & { readonly status?: { readonly phase?: string; readon
 describe("backup and restore", () => {
   const lane = useLane({ operator: true });
   const demo = lane.rheaCluster("demo");
-  const folder = mkdtempSync(join(tmpdir(), "rhea-apiserver-"));
+  const folder = folderPerSuite();
   const encryptionKey = randomBytes(32).toString("hex");
   const apiserver = new Apiserver();
   let s3: S3Server | undefined;
@@ -74,10 +73,10 @@ describe("backup and restore", () => {
   async function startApiserver(name: string): Promise<void> {
     const files = await keyspaceFiles(lane, "kube");
     const flags = Object.entries({ cafile: "ca.crt", certfile: "tls.crt", keyfile: "tls.key" }).map(([flag, file]) => {
-      writeFileSync(join(folder, file), files[file] ?? "", { mode: 0o600 });
-      return `--etcd-${flag}=${join(folder, file)}`;
+      writeFileSync(folder(file), files[file] ?? "", { mode: 0o600 });
+      return `--etcd-${flag}=${folder(file)}`;
     });
-    await apiserver.start("kube-apiserver", folder, name, [files["endpoints"] ?? ""], flags);
+    await apiserver.start("kube-apiserver", folder(), name, [files["endpoints"] ?? ""], flags);
   }
 
   function assertLoss(what: string, writes: NumberedWrites, surviving: readonly number[]): void {
@@ -88,12 +87,11 @@ describe("backup and restore", () => {
 
   before(async function () {
     s3 = await startS3(this);
-    writeCredentials(folder);
+    writeCredentials(folder());
   });
   after(async () => {
     apiserver.kill();
     await s3?.close();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   it("archives native keys and a kube-apiserver's keyspace, and shows the window and the verification", async () => {

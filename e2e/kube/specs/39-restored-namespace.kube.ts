@@ -1,6 +1,5 @@
 /** A restore into another namespace as `velero restore --namespace-mappings` does it, which includes the pods. */
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 import {
   checksum,
   image,
@@ -15,7 +14,6 @@ import {
 } from "../harness/index.js";
 import { RESTRICTED } from "../harness/lane.js";
 
-const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
 const SPEC = { pd: { replicas: 1 }, stores: { replicas: 3 } };
 const DATA = { start: "data/", end: "data0" };
 /** The pod whose volume is restored last. */
@@ -88,8 +86,7 @@ describe("a restore into another namespace", () => {
   });
 
   it("recovers all keys from the copies", async () => {
-    const command = [PLUGIN, "-n", target.namespace, "recover", "demo", "--from-copies", "--yes"];
-    const { out, err } = await runProgram(process.execPath, command, { timeoutMs: 240_000 });
+    const { out, err } = await target.plugin(["recover", "demo", "--from-copies", "--yes"], { timeoutMs: 240_000 });
     assert.match(out, /Recovered: .* is Ready/, err);
     assert.deepEqual(await checksum(await copy.connect(), DATA), data);
   });

@@ -1,6 +1,7 @@
 /** Certificates are exchanged while the cluster works, its authority too. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
+import { servedSerial } from "../../harness/probes.js";
 import { note, startLoad, timed, until, useLane, type Secret } from "../harness/index.js";
 
 const LEAVES = ["demo-pd-0-tls", "demo-store-0-tls", "demo-store-1-tls", "demo-store-2-tls", "demo-client"];
@@ -91,18 +92,8 @@ describe("certificates", () => {
   });
 
   /** Serial number of the certificate that a store shows. */
-  async function served(store: string): Promise<string> {
-    const { connect } = await import("node:tls");
+  function served(store: string): Promise<string> {
     const host = `${store}.demo-stores.${lane.namespace}.svc`;
-    return new Promise((resolve, reject) => {
-      const socket = connect(
-        { host, port: 7410, servername: host, rejectUnauthorized: false, ALPNProtocols: ["h2"] },
-        () => {
-          resolve(socket.getPeerCertificate().serialNumber);
-          socket.destroy();
-        },
-      );
-      socket.on("error", reject);
-    });
+    return servedSerial({ host, port: 7410, servername: host });
   }
 });

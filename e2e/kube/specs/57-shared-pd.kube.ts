@@ -1,9 +1,6 @@
 /** Three RheaClusters share one PD. A guest is deleted, then the host: the one that is left notices nothing. */
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
-import { conditionOf, runProgram, startLoad, until, useLane } from "../harness/index.js";
-
-const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
+import { conditionOf, startLoad, until, useLane } from "../harness/index.js";
 
 describe("clusters that share a placement driver", () => {
   const lane = useLane({ operator: true });
@@ -16,8 +13,7 @@ describe("clusters that share a placement driver", () => {
   };
   const guest = { ...small, pd: { cluster: "host" } };
   const plugin = async (...args: readonly string[]) => {
-    const all = [PLUGIN, "--namespace", lane.namespace, "--timeout", "30000", ...args];
-    const { code, out, err } = await runProgram(process.execPath, all);
+    const { code, out, err } = await lane.plugin(["--timeout", "30000", ...args]);
     assert.equal(code, 0, out + err);
     return out;
   };

@@ -5,6 +5,7 @@ import { on } from "node:events";
 import { status } from "@grpc/grpc-js";
 import { createCa, issue } from "@rhea/operator";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
+import { resource } from "../../harness/local-cluster.js";
 import {
   conditionOf,
   connectEtcd,
@@ -37,12 +38,7 @@ describe("keyspaces", () => {
   let a: Files, b: Files;
 
   async function keyspace(name: string, spec: object = {}, home = lane): Promise<Files> {
-    await home.apply({
-      apiVersion: "rheakv.io/v1alpha1",
-      kind: "RheaKeyspace",
-      metadata: { name },
-      spec: { clusterName: "demo", ...spec },
-    });
+    await home.apply(resource("RheaKeyspace", name, { clusterName: "demo", ...spec }));
     return keyspaceFiles(home, name);
   }
 

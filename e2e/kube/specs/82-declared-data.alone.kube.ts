@@ -2,12 +2,11 @@
  * A team declares keys from its own namespace. Readers see whole generations only, even while the operator is killed.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import type { RheaDataStatus } from "@rhea/operator";
+import { folderPerTest } from "@rhea/testkit";
+import { inClone } from "../../harness/page.js";
 import {
   crashOperator,
   etcdEnableAuth,
@@ -23,13 +22,13 @@ import {
   type KubeObject,
 } from "../harness/index.js";
 
-const pathOf = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 const NAMES = ["a", "m", "z"];
 
 describe("declared data", () => {
   const lane = useLane({ operator: true });
   const team = useLane();
   const demo = lane.rheaCluster("demo");
+  const folder = folderPerTest();
   let kv: RheaClient;
 
   const object = (kind: string, name: string, spec: object) => ({
@@ -123,23 +122,16 @@ describe("declared data", () => {
   it("a keyspace with auth on gets keys from rheactl, and the operator takes them over", async () => {
     const files = await keyspaceFiles(team, "orders");
     await etcdEnableAuth(files);
-    const folder = mkdtempSync(join(tmpdir(), "rhea-keyspace-"));
-    try {
-      for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
-      const input = JSON.stringify(data("etcd", { keyspaceName: "orders", data: { old: "1" } }));
-      const run = (program: string, ...args: string[]) =>
-        mustRun(
-          process.execPath,
-          [pathOf(`cli/dist/bin/${program}.js`), ...args, "-f", "-", "--keyspace-dir", folder],
-          {
-            input,
-          },
-        );
-      assert.match(await run("kubectl-rhea", "-n", lane.namespace, "ctl", "demo", "diff"), /\+ billing\/etcd\/old: 1/);
-      assert.match(await run("rheactl", "apply"), /1 created/);
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    for (const [name, text] of Object.entries(files)) writeFileSync(folder(name), text);
+    const input = JSON.stringify(data("etcd", { keyspaceName: "orders", data: { old: "1" } }));
+    const run = (program: string, ...args: string[]) =>
+      mustRun(
+        process.execPath,
+        [inClone(`cli/dist/bin/${program}.js`), ...args, "-f", "-", "--keyspace-dir", folder()],
+        { input },
+      );
+    assert.match(await run("kubectl-rhea", "-n", lane.namespace, "ctl", "demo", "diff"), /\+ billing\/etcd\/old: 1/);
+    assert.match(await run("rheactl", "apply"), /1 created/);
     await team.apply({
       apiVersion: "v1",
       kind: "Secret",

@@ -1,7 +1,7 @@
 /** The gateway through changes of its users, certificates and spec, under an operator with watchNamespaces. */
 import assert from "node:assert/strict";
-import type { IncomingMessage } from "node:http";
-import { get } from "node:https";
+import { request } from "node:https";
+import { responseTo } from "../../harness/probes.js";
 import {
   applyGatewayExample,
   conditionOf,
@@ -23,15 +23,11 @@ describe("changes to the gateway", () => {
   const change = (spec: object) => lane.patch("RheaCluster", "demo", { spec });
   const tokenOf = async (account: string) =>
     (await team.kubectl(["create", "token", account, `--audience=rheakv.io/${lane.namespace}/demo`])).trim();
-  const statusFor = (bearer: string) =>
-    new Promise<IncomingMessage>((resolve, reject) => {
-      const options = { ca, agent: false, headers: { authorization: `Bearer ${bearer}` } };
-      get(
-        `https://demo-gateway.${lane.namespace}.svc.cluster.local/v1/kv/billing/config/currency`,
-        options,
-        resolve,
-      ).on("error", reject);
-    }).then((response) => response.resume().statusCode, String);
+  const statusFor = (bearer: string) => {
+    const url = `https://demo-gateway.${lane.namespace}.svc.cluster.local/v1/kv/billing/config/currency`;
+    const options = { ca, agent: false, headers: { authorization: `Bearer ${bearer}` } };
+    return responseTo(request(url, options)).then((response) => response.resume().statusCode, String);
+  };
   const untilStatus = (bearer: string, status: number) =>
     until(`status ${status}`, async () => (await statusFor(bearer)) === status, 120_000);
   const isBound = async () => JSON.stringify(await lane.list("ClusterRoleBinding")).includes(lane.namespace);

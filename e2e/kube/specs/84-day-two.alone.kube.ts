@@ -1,7 +1,7 @@
 /** Ordinary changes around a running cluster: edits of its spec, a deleted namespace, and an uninstalled operator. */
 import assert from "node:assert/strict";
-import type { IncomingMessage } from "node:http";
-import { get } from "node:https";
+import { request } from "node:https";
+import { responseTo } from "../../harness/probes.js";
 import {
   installOperator,
   killOperator,
@@ -29,8 +29,7 @@ describe("day two", () => {
     const ca = Buffer.from((await lane.get<Secret>("Secret", "demo-client"))?.data?.["ca.crt"] ?? "", "base64");
     const headers = { authorization: `Bearer ${token.trim()}` };
     const options = { host: await address(), path: "/v1/kv/app/a", ca, headers, agent: false };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => get(options, resolve).on("error", reject));
-    return response.resume().statusCode === 404;
+    return (await responseTo(request(options))).resume().statusCode === 404;
   }
 
   after(async () => {

@@ -1,5 +1,6 @@
 /** A cluster created by the previous release's chart, operator and image is upgraded under load. */
 import assert from "node:assert/strict";
+import { resource } from "../../harness/local-cluster.js";
 import {
   image,
   installOperator,
@@ -43,12 +44,7 @@ describe("operator upgrade", () => {
     await demo.apply(spec);
     await demo.untilReady(120_000);
     assert.deepEqual(await images(), [previous.image]);
-    await lane.apply({
-      apiVersion: "rheakv.io/v1alpha1",
-      kind: "RheaKeyspace",
-      metadata: { name: "orders" },
-      spec: { clusterName: "demo" },
-    });
+    await lane.apply(resource("RheaKeyspace", "orders", { clusterName: "demo" }));
     certificate = await keyspaceCertificate();
     load = await startLoad(await demo.connect(), { writers: 2, pauseMs: 50 });
   });

@@ -4,16 +4,16 @@
  */
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
-import { randomBytes, randomInt } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { pipeline } from "node:stream";
-import { fileURLToPath } from "node:url";
+import { nodeRng } from "@rhea/common/env-node";
 import { createCa } from "@rhea/operator";
+import { folderPerSuite } from "@rhea/testkit";
 import { stringify } from "yaml";
+import { resource } from "../../harness/local-cluster.js";
 import {
   auditBank,
   conditionOf,
@@ -22,6 +22,7 @@ import {
   keyspaceFiles,
   mustRun,
   note,
+  PLUGIN,
   sleep,
   startBank,
   startS3,
@@ -35,16 +36,9 @@ import {
 } from "../harness/index.js";
 
 const WAIT_MS = 240_000;
-const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
 const GUIDE = readFileSync(new URL("../../../docs/operating/standby.md", import.meta.url), "utf8");
 const [STANDBY, PRIMARY] = [{ standby: { enabled: true } }, { standby: { enabled: false } }];
 
-const resource = (kind: string, name: string, spec: object) => ({
-  apiVersion: "rheakv.io/v1alpha1",
-  kind,
-  metadata: { name },
-  spec,
-});
 const secret = (name: string, stringData: object) => ({
   apiVersion: "v1",
   kind: "Secret",
@@ -82,7 +76,7 @@ describe("a standby cluster", function () {
   const key = randomBytes(32).toString("hex");
   const children: ChildProcess[] = [];
   let s3: S3Server | undefined;
-  let folder: string | undefined;
+  const folder = folderPerSuite();
   let issuer: object;
   let clientCA: string | undefined;
   let files: KeyspaceFiles;
@@ -124,7 +118,7 @@ describe("a standby cluster", function () {
   const etcdctlFlags = () => [
     `--endpoints=https://127.0.0.1:${(loadBalancer.address() as AddressInfo).port}`,
     ...Object.entries({ cacert: "ca.crt", cert: "tls.crt", key: "tls.key" }).map(
-      ([flag, file]) => `--${flag}=${join(folder ?? "", file)}`,
+      ([flag, file]) => `--${flag}=${folder(file)}`,
     ),
     "--dial-timeout=20s",
     "--command-timeout=20s",
@@ -199,15 +193,12 @@ describe("a standby cluster", function () {
   before(async function () {
     s3 = await startS3(this);
     await once(loadBalancer.listen(0, "127.0.0.1"), "listening");
-    folder = mkdtempSync(join(tmpdir(), "rhea-standby-"));
-    const rng = { int: (bound: number) => randomInt(bound), bytes: (length: number) => randomBytes(length) };
-    const { certPem, keyPem } = await createCa({ name: "company", nowMs: Date.now(), validMs: 1e11, rng });
+    const { certPem, keyPem } = await createCa({ name: "company", nowMs: Date.now(), validMs: 1e11, rng: nodeRng });
     issuer = { "tls.crt": certPem, "tls.key": keyPem };
   });
   after(async () => {
     for (const child of children) child.kill();
     loadBalancer.close();
-    if (folder !== undefined) rmSync(folder, { recursive: true });
     await s3?.close();
   });
 
@@ -236,7 +227,7 @@ describe("a standby cluster", function () {
     clientCA = (await caOf(east)) + (await caOf(west));
     await apply(east);
     await apply(west, STANDBY);
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder ?? "", name), text);
+    for (const [name, text] of Object.entries(files)) writeFileSync(folder(name), text);
     const [, lease = ""] = (await etcdctl("lease", "grant", "90")).split(" ");
     await etcdctl("put", "leased", "x", `--lease=${lease}`);
     renewals = startEtcdctl("lease", "keep-alive", lease);

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { resource } from "../../harness/local-cluster.js";
 import {
   conditionOf,
   etcdGet,
@@ -173,12 +174,7 @@ describe("examples/gitops under Flux", function () {
   });
 
   it("a drain evicts a running RheaBackup, which starts again, and Flux waits for it", async () => {
-    const backup = {
-      apiVersion: "rheakv.io/v1alpha1",
-      kind: "RheaBackup",
-      metadata: { name: "manual" },
-      spec: { clusterName: "demo" },
-    };
+    const backup = resource("RheaBackup", "manual", { clusterName: "demo" });
     const phase = async () =>
       conditionOf(await platform.get<RheaClusterObject>("RheaBackup", "manual"), "Ready")?.reason;
     writeFileSync(pathOf("clusters/backup.json"), JSON.stringify(backup));

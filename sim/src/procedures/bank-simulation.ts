@@ -63,7 +63,7 @@ export async function runBankSimulation(seed: number): Promise<SimulationReport>
   await until("the accounts cannot be read", () => bankClients.audit().then(() => "", String));
   await until("replicas are not compared", async () => {
     checkRegionInvariants(stores);
-    return isConverged(stores) || ((await compareReplicas(stores).catch(sim.onViolation)) ?? "");
+    return isConverged(stores) || compareReplicas(stores);
   });
   return cluster.end(bankClients);
 }

@@ -20,6 +20,9 @@ describe("the simulator's comparison of replicas", () => {
     region.sessions.record(command, Buffer.of(1), { user: 0, featureLevel: 1 }, region.time.timestamp);
     region.markRecordDirty();
     await cluster.until("replicas differ", compare);
-    assert.match((await cluster.end(cluster.clients)).failure ?? "", /values, sequences, locks, sessions differ/);
+    assert.match(
+      (await cluster.end(cluster.clients)).failure ?? "",
+      /^region \d+: values, sequences, locks, sessions differ/,
+    );
   }).timeout(60_000);
 });

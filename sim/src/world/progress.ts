@@ -7,7 +7,7 @@ const STEP_MS = 250;
 /**
  * Polls `missing`, which describes the unmet condition, until it returns "". A promise is not awaited, because it can
  * settle only while virtual time advances. At most one is pending, and a rejection counts as unmet, so `missing` must
- * be safe to repeat. A timeout does not throw, and once there is a violation every wait returns at once.
+ * be safe to repeat. An InvariantError or a timeout is a violation, after which every wait returns at once.
  */
 export interface Until {
   (limitMs: number, what: string, missing: () => string | Promise<string>): Promise<void>;
@@ -32,6 +32,7 @@ export function createUntil(queue: EventQueue, violations: Error[], afterEach: (
         if (typeof result === "string") onStatus(result);
         else
           result.then(onStatus, (error: unknown) => {
+            if (error instanceof InvariantError) violations.push(error);
             onStatus(RheaError.from(error).message);
           });
       }

@@ -114,7 +114,7 @@ class StoreSimulation {
 
   /** Ends all faults and waits for the simulation to converge. */
   async heal(): Promise<void> {
-    const { stores, admin, clients, onViolation, copies } = this.#cluster;
+    const { stores, admin, clients, copies } = this.#cluster;
     this.#nemesis.stop();
     clients.stop();
     await this.#until(HEAL_LIMIT_MS, "did not converge after healing", () =>
@@ -130,11 +130,7 @@ class StoreSimulation {
       );
     });
     await this.#until(HEAL_LIMIT_MS, "the last reads did not end", () => clients.readAll());
-    await this.#until(
-      HEAL_LIMIT_MS,
-      "replicas are not compared",
-      async () => (await compareReplicas(stores()).catch(onViolation)) ?? "",
-    );
+    await this.#until(HEAL_LIMIT_MS, "replicas are not compared", () => compareReplicas(stores()));
   }
 
   /** Checks the history and stops everything. */

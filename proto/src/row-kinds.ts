@@ -23,6 +23,11 @@ export const ROW_KINDS = {
 /** Key a table by this type, and a new kind of row does not compile until the table has it. */
 export type RowPrefix = (typeof ROW_KINDS)[keyof typeof ROW_KINDS]["prefix"];
 
+/** The names of the kinds that a restore writes. */
+export type RestoredKind = {
+  [Name in keyof typeof ROW_KINDS]: (typeof ROW_KINDS)[Name]["backup"] extends "restored" ? Name : never;
+}[keyof typeof ROW_KINDS];
+
 /** The prefixes of the rows that backups treat in one of these ways, ascending. */
 export function rowPrefixes(...ways: RowKind["backup"][]): RowPrefix[] {
   const kinds = Object.values(ROW_KINDS).filter(({ backup }) => ways.includes(backup));

@@ -3,7 +3,7 @@
  * after any interruption.
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import type { ClusterConfigInit } from "@rhea/proto";
+import type { ClusterConfigInit, RestoredKind } from "@rhea/proto";
 import { listChains } from "../repository/catalog.js";
 import { earliestTimeOf } from "../repository/data-order.js";
 import { resolvePoint } from "../repository/resolve.js";
@@ -149,10 +149,15 @@ export async function applyRestore(
     if (Object.keys(config).length > 0) await client.admin.setClusterConfig(config);
     if (target.conflict === undefined) warnings.push(...(await preSplit(dependencies, source.chosen.ranges)));
   }
+  const write = {
+    sequences: () => restoreCounters(client, plan, dependencies.nowMs()),
+    values: () => restoreKeys(dependencies, request, source.chosen),
+    keyspaces: () => restoreKeyspaces(dependencies, plan.keyspaces),
+  } satisfies Record<RestoredKind, unknown>;
   // Counters come first, because a prefix restore does not block clients, which see its keys immediately.
-  if (kind !== "keyspace") await restoreCounters(client, plan, dependencies.nowMs());
-  const keys = await restoreKeys(dependencies, request, source.chosen);
-  await restoreKeyspaces(dependencies, plan.keyspaces);
+  if (kind !== "keyspace") await write.sequences();
+  const keys = await write.values();
+  await write.keyspaces();
   if (kind === "cluster") await client.admin.endRestore(id);
   return { keys, warnings };
 }

@@ -283,7 +283,7 @@ const RULES = {
 
 /** The wire can carry any number. */
 const BY_NUMBER: Partial<Record<number, CommandRule>> = RULES;
-const BY_STEP: Partial<Record<number, CommandRule>> = STEP_RULES;
+const BY_STEP: Partial<Record<number, CommandRule>> = STEP_RULES satisfies Record<TxnStepKind, CommandRule>;
 
 /** The kinds that get an entry of their own. */
 export type StandaloneKind = {

@@ -195,8 +195,8 @@ const SHARED = {
   grows: false,
   viewedBytes: TRANSACTION_LIMITS.requestBytes + TRANSACTION_LIMITS.resultBytes,
 } as const;
-const STEP = { ...SHARED, from: "store", conflicts: "none", check: stepOf } as const;
-const RECORD_STEP = { ...STEP, readSet: (command: Command) => [recordKey(command)] } as const;
+const STEP = { ...SHARED, from: "store", check: stepOf } as const;
+const RECORD_STEP = { ...STEP, conflicts: "none", readSet: (command: Command) => [recordKey(command)] } as const;
 
 export const TRANSACTION_RULE = {
   ...SHARED,
@@ -224,6 +224,7 @@ export const STEP_RULES = {
   },
   [TxnStepKind.TXN_RESOLVE]: {
     ...STEP,
+    conflicts: "none",
     blindly: "deletes",
     readSet: ({ entries }: Command) => entries.map(intentKey),
     decide: resolve,

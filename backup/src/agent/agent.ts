@@ -320,7 +320,7 @@ export class BackupAgent {
       this.#damage = { chain: entry.chain, count: count + 1 };
       this.#nextWriter = undefined; // it may have reused the damaged object
       // Backs off, so that a destination which damages every base is not filled with them.
-      this.#dueMs.base = env.clock.monotonicMs() + backoffMs(BASE_BACKOFF, count) - BASE_BACKOFF.firstMs;
+      this.#dueMs.base = env.clock.monotonicMs() + (count === 0 ? 0 : backoffMs(BASE_BACKOFF, count - 1));
       this.#dueMs.retention = 0;
       throw thrown;
     }

@@ -50,7 +50,7 @@ export function addRestoreCommand(program: Command, run: Runner): void {
     .addOption(
       new Option(
         "--result-file <path>",
-        "for jobs: write the restored point and any warnings there, as JSON",
+        "for jobs: write the restored point and any warnings there, as JSON; after a failure it may hold the cause",
       ).conflicts("dryRun"),
     )
     .addOption(

@@ -1,6 +1,6 @@
 /**
- * The real PD with 30 virtual stores and 30,000 regions: five scenarios, and what PD's work costs
- * (docs/performance.md). Flags: README.md.
+ * The real PD with 30 virtual stores and 30,000 regions: five scenarios, and what PD's work costs.
+ * README.md has the method and the flags.
  */
 import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";

@@ -1,5 +1,5 @@
 /**
- * scale: fault and load scenarios for the real PD with many simulated stores (docs/performance.md). Only for tests and
+ * scale: fault and load scenarios for the real PD with many simulated stores (bench/README.md). Only for tests and
  * `npm run bench -- scale`.
  */
 export { heartbeatRound, idleModel } from "./costs.js";

@@ -86,8 +86,9 @@ async function planFrom(
   if (scope.kind === "prefix" && !(await checkPrefixKeys(request, source))) {
     const problem = `restore point ${point.id} has no keys with prefix ${JSON.stringify(fromLatin1(scope.from).toString())}`;
     const message = `${problem}: choose a point at which they existed with --at (rheactl backup history KEY finds one)`;
+    const deletesAllKeys = request.onConflict === "replace" && target.conflict !== undefined;
     // A warning may be the real cause: the point can be much older than the one that was asked for.
-    if (sequenceCount === 0) throw new RheaError("NOT_FOUND", [message, ...warnings].join("; "));
+    if (sequenceCount === 0 || deletesAllKeys) throw new RheaError("NOT_FOUND", [message, ...warnings].join("; "));
     warnings.push(message);
   }
   const keyspaces = await planKeyspaces({ dependencies, request, source, target, nowMs, warnings });

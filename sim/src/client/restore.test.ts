@@ -401,7 +401,10 @@ describe("a restore", function () {
       await kv.admin.setClusterConfig({ learners: 1 });
       await backup();
       assert.match(await warningsOf({}), /half is skipped.*\n.*a was deleted or replaced.*\nlearners stays 1/);
-      assert.match(await warningsOf({ scope: { kind: "prefix", from: "p/", to: "p/" } }), /no keys with prefix "p\/"/);
+      const scope = { kind: "prefix", from: "p/", to: "p/" } as const;
+      assert.match(await warningsOf({ scope }), /no keys with prefix "p\/"/);
+      await kv.put("p/later", "1");
+      await assert.rejects(warningsOf({ scope }), { code: "NOT_FOUND", message: /no keys with prefix "p\/"/ });
       const newest = await backup(200_000);
       assert.match(await warningsOf({ selector: { atMs: Date.parse(newest.time) - 10_000 } }), /3 min before --at/);
       await assert.rejects(

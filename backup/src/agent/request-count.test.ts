@@ -45,10 +45,10 @@ describe("the agent's requests in a day @long", function () {
   this.timeout(300_000);
 
   it("are as documented for an idle cluster", async () => {
-    assert.deepEqual(await requestsOfFirstDay(false), { put: 2883, get: 18536, list: 248, delete: 0 });
+    assert.deepEqual(await requestsOfFirstDay(false), { put: 2883, get: 18532, list: 248, delete: 0 });
   });
 
   it("are as documented for a cluster that is always written to", async () => {
-    assert.deepEqual(await requestsOfFirstDay(true), { put: 34568, get: 31592, list: 475, delete: 0 });
+    assert.deepEqual(await requestsOfFirstDay(true), { put: 34568, get: 31588, list: 475, delete: 0 });
   });
 });

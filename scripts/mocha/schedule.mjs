@@ -13,10 +13,12 @@ const IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec
 
 /** These install packages, so they need the machine's network. */
 const NEEDS_REGISTRY = [
+  "e2e/embedded-pd-load.test.ts",
   "e2e/install.test.ts",
   "e2e/large-data.test.ts",
   "e2e/packages.test.ts",
   "e2e/release.test.ts",
+  "e2e/releases.test.ts",
   "e2e/upgrade.test.ts",
 ];
 /** These assert response times, so nothing runs beside them. */

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "../setup.mjs";
 import { schedule } from "./schedule.mjs";
+import { jobsOf } from "./suites.mjs";
 
 /**
  * Gives, for each job in order of start, whether it was isolated and how many jobs were running when it started.
@@ -32,10 +36,15 @@ describe("the schedule of test processes", () => {
   });
 
   it("runs files that install packages one at a time, on the machine's network", async () => {
-    assert.deepEqual(await startsOf(["e2e/install.test.ts", "e2e/upgrade.test.ts"], true), [
-      "e2e/install.test.ts beside 0",
-      "e2e/upgrade.test.ts beside 0",
-    ]);
+    const installs = /check-out\.mjs|\bINSTALL\b|"npm", "install"/;
+    const names = jobsOf("e2e").flatMap(({ name }) =>
+      installs.test(readFileSync(join(ROOT, name), "utf8")) ? name : [],
+    );
+    assert.ok(names.includes("e2e/upgrade.test.ts"));
+    assert.deepEqual(
+      await startsOf(names, true),
+      names.map((name) => `${name} beside 0`),
+    );
   });
 
   it("runs a file that asserts response times alone", async () => {

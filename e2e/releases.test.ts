@@ -43,7 +43,7 @@ describe("the data and the client of a release", function () {
         const before = await startCluster({ pd: programOf("pd"), store: programOf("store") });
         const writer = closers.keep(await old.connect(before.options));
         await writer.putAll(ROWS);
-        await writer.deleteRange({ start: "k1400", end: "l" });
+        await writer.deleteRange("k1400", "l");
         let { end } = await writer.getSequence("ids", 7);
         await writer.close();
         await killAll();

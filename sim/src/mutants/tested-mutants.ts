@@ -189,4 +189,12 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     breaks: "a re-elected coordinator commits what another leader has reported as aborted",
     test: ["store/src/transactions/transactions.test.ts", "refuses its commit in a later term"],
   },
+  {
+    name: "queryIgnoresCoordinator",
+    file: "store/src/transactions/step-router.ts",
+    find: "this.#undecided.has(txn.id)",
+    replace: "false",
+    breaks: "a running transaction is reported as aborted, and then commits",
+    test: ["store/src/transactions/transactions.test.ts", "still waits for a later key"],
+  },
 ];

@@ -62,14 +62,6 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     caughtWithin: 100,
   },
   {
-    name: "queryIgnoresCoordinator",
-    file: "store/src/transactions/step-router.ts",
-    find: "this.#undecided.has(txn.id)",
-    replace: "false",
-    breaks: "a running transaction is reported as aborted, and then commits",
-    caughtWithin: 300,
-  },
-  {
     name: "splitDropsIntents",
     file: "store/src/region/split.ts",
     find: "intents: parent.intents.slice(descriptor),",

@@ -52,9 +52,9 @@ describe("cross-region transactions", function () {
 
   /** The steps of an attempt that writes "a" and "z", whose coordinator does nothing more. */
   const attempt = { id: "orphan", primaryKey: fromLatin1("z") };
-  async function prepare(entry: KeyValueInit = put("a", "1")): Promise<readonly number[]> {
+  async function prepare(entry: KeyValueInit = put("a", "1"), regionId = 1): Promise<readonly number[]> {
     const txn = { ...attempt, kind: TxnStepKind.TXN_PREPARE };
-    return TxnResult.decode((await stores.execute(1, { kind, entries: [entry], txn })).value!).tokens;
+    return TxnResult.decode((await stores.execute(regionId, { kind, entries: [entry], txn })).value!).tokens;
   }
   async function commit(tokens: readonly number[], term?: number): Promise<CommandResult> {
     const leader = await stores.leader(3);
@@ -157,6 +157,17 @@ describe("cross-region transactions", function () {
     await allResolved();
     await assert.rejects(commit(tokens, term), { code: "PROPOSAL_DROPPED" });
     assert.deepEqual(await values(), [undefined, undefined]);
+  });
+
+  it("keeps the intents of an attempt that still waits for a later key", async () => {
+    await prepare(get("i"), 2);
+    const waiting = start([put("a", "1"), put("i", "1"), put("z", "1")]);
+    await stores.time.until("a is locked", () => stores.replica(1, 1).intents.holders.has("a"));
+    const running = { ...attempt, id: stores.replica(1, 1).intents.holders.get("a")! };
+    const recovery = stores.engine(1).transactions.resolver.recover(running, new Set(["a"]));
+    await assert.rejects(stores.time.finish(recovery), { code: "SERVER_BUSY" });
+    await stores.time.finish(waiting);
+    assert.deepEqual(await values(), ["1", "1"]);
   });
 
   it("aborts if the primary key's region splits before the commit", async () => {

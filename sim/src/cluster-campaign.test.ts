@@ -11,6 +11,7 @@ import { assertCounted } from "./env-node/testing/worlds.js";
 import type { SimulationReport } from "./world/store-simulation.js";
 
 const SEEDS = 12;
+const SEEDS_OF: Partial<Record<ClusterScenario, number>> = { restrictions: 3, longDrain: 12, nodesReplaced: 4 };
 /** A campaign in which one of these never happens tests less than it says. */
 const SOMETIMES = [
   ...["killedAtWrite", "evictionRefused", "volumeLost", "claimDeleted", "nodeRemoved", "watchSilent"],
@@ -39,25 +40,12 @@ describe("cluster worlds", function () {
   if (given !== undefined) return;
   const runSeeds = campaignRunner("cluster", replay);
 
-  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, drains, node removals, quotas and node pools, lost volumes, and clusters whose claims are all deleted @long`, async () => {
+  it(`${SEEDS} more hold too and are hard enough; so does every scenario @long`, async () => {
     const reports: SimulationReport[] = [];
     const run = async (profile: ClusterScenario, from: number, count: number) =>
       reports.push(...(await runSeeds(from, count, { profile })));
     const runOthers = async (): Promise<void> => {
-      for (const scenario of [
-        "idleHour",
-        "claimsMarked",
-        "claimsRemoved",
-        "learners",
-        "nodeReturns",
-        "storeDrained",
-        "nodeFull",
-        "twoVolumesLost",
-      ] as const)
-        await run(scenario, 1, 1);
-      await run("restrictions", 1, 3);
-      await run("longDrain", 1, 12);
-      await run("nodesReplaced", 1, 4);
+      for (const scenario of CLUSTER_SCENARIOS) await run(scenario, 1, SEEDS_OF[scenario] ?? 1);
     };
     await Promise.all([run("chaos", 2, SEEDS), runOthers()]);
     const counts = reports.map(({ faults }) => faults);

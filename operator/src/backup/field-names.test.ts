@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { parse } from "yaml";
+import type { RheaClusterSpec } from "../api/index.js";
 import { nameFields } from "./field-names.js";
+import { agentJob, argumentsOf, clusterRestoreJob, keyspaceRestoreJob, type Job } from "./jobs.js";
 
 describe("a job's message in a condition", () => {
   for (const [subject, message, expected] of [
@@ -11,7 +15,7 @@ describe("a job's message in a condition", () => {
     ],
     ["keyspace", "choose an earlier point with --at", "choose an earlier point with restoreFrom.time"],
     ["keyspace", "at 12:00:00Z (--id p)", "at 12:00:00Z (restoreFrom.id p)"],
-    ["keyspace", "choose one with --source-cluster", "choose one with rheactl restore --source-cluster"],
+    ["keyspace", "choose one with --source-cluster", "choose one with --source-cluster (of rheactl restore)"],
     [
       "backup",
       "change --to, or remove --encryption-key-file",
@@ -19,13 +23,33 @@ describe("a job's message in a condition", () => {
     ],
     ["backup", '--schedule: "a --to" given for s3://a--to', 'backup.schedule: "a --to" given for s3://a--to'],
     ["cluster", "run rheactl restore. Or use --at", "run rheactl restore. Or use restoreFrom.time"],
-    [
-      "cluster",
-      "choose a --prefix, or use --replace",
-      "choose a --prefix (of rheactl restore), or use rheactl restore --replace",
-    ],
+    ["keyspace", "set --source-cluster=7, then", "set --source-cluster=7 (of rheactl restore), then"],
   ] as const)
     it(`reads: ${expected}`, () => assert.equal(nameFields(message, subject), expected));
+
+  it("names, for each flag of a job, the field that has set it", () => {
+    const example = readFileSync(new URL("../../../examples/kubernetes/full.yaml", import.meta.url), "utf8");
+    const { spec } = parse(example) as { spec: Required<RheaClusterSpec> & { clusterName: string } };
+    Object.assign(spec.standby, { enabled: true });
+    Object.assign(spec.restoreFrom, { source: undefined, ifExists: true, id: "p1", keyspace: "old" });
+    const { destination } = spec.backup;
+    const metadata = { name: "new" };
+    const fields = { ...spec, ...destination, metadata, backup: { ...spec.backup, destination: destination.s3?.url } };
+    const paths = { directory: String, keyFile: "backup-key", resultFile: "", statusAddress: "" };
+    const noField = /^--(yes|skip-if-restored|progress|result-file|status-listen|owner|from|bootstrap)(=|$)/;
+    for (const [subject, job] of [
+      ["backup", agentJob(spec.backup, spec.standby)],
+      ["cluster", clusterRestoreJob(spec)],
+      ["keyspace", keyspaceRestoreJob({ metadata, spec }, spec, "")],
+    ] as const)
+      for (const arg of argumentsOf(job as Job, paths).filter((each) => each.startsWith("--") && !noField.test(each))) {
+        const [path = "", value = "true"] = nameFields(arg, subject).split(": ");
+        const field = path
+          .split(".")
+          .reduce<unknown>((object, name) => (object as Record<string, unknown>)[name], fields);
+        assert.equal(String(field).toLowerCase(), value.toLowerCase(), `${subject}: ${arg}`);
+      }
+  });
 
   it("keeps the commands that it quotes", () => {
     for (const message of [

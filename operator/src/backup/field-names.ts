@@ -49,7 +49,7 @@ const FIELDS: Readonly<Record<Subject, typeof COMMON>> = {
 const VERBATIM =
   /("[^"]*"|`[^`]*`|(?<!\w)'[^']*'|\b(?:rheactl|rhea-pd|etcdctl|kubectl|aws|npm) (?:"[^"]*"|(?![;,:.] )[^)])*)/;
 const PD_FLAGS = ["await-restore"];
-const FLAG = /(?<=^|[ (])((?:with|use|see) )?--([a-z][-a-z0-9]*)(=?)/g;
+const FLAG = /(?<=^|[ (])--([a-z][-a-z0-9]*)(?:=([-\w]*))?/g;
 
 /**
  * Replaces flags with the fields that set them. A restore's flag that has no field is shown with the command that takes
@@ -65,11 +65,9 @@ export function nameFields(message: string, subject: Subject): string {
 function rewriteProse(text: string, subject: Subject): string {
   return text
     .replaceAll("--bootstrap=if-exists", "restoreFrom: { ifExists: true }")
-    .replace(FLAG, (token, verb: string | undefined, flag: string, equals: string) => {
+    .replace(FLAG, (token, flag: string, value: string | undefined) => {
       const field = FIELDS[subject][flag];
-      if (typeof field === "string") return `${verb ?? ""}${field}${equals === "" ? "" : ": "}`;
-      if (subject === "backup" || PD_FLAGS.includes(flag)) return token;
-      if (verb !== undefined || equals !== "") return `${verb ?? ""}rheactl restore --${flag}${equals}`;
-      return `${token} (of rheactl restore)`;
+      if (typeof field === "string") return value === undefined ? field : `${field}: ${value}`;
+      return subject === "backup" || PD_FLAGS.includes(flag) ? token : `${token} (of rheactl restore)`;
     });
 }

@@ -9,6 +9,7 @@ export {
   causeOf,
   describeFailure,
   describeRestore,
+  errorCodeOf,
   lacksBootstrap,
   onDemandStatus,
   parseResult,

@@ -3,7 +3,7 @@
  * translation into status messages. The job may be of an older version than the operator, so its output is parsed
  * leniently, and an unknown command or flag is reported as a need to upgrade.
  */
-import type { ErrorDetails } from "@rhea/common";
+import { isErrorCode, type ErrorCode, type ErrorDetails } from "@rhea/common";
 import type { RheaBackupStatus } from "../api/index.js";
 import { nameFields, type Subject } from "./field-names.js";
 
@@ -49,10 +49,7 @@ export function describeRestore({ id, time, warnings = [] }: JobResult, subject:
   return [`restored point ${id} of ${time}`, ...warnings.map((each) => nameFields(each, subject))].join("; warning: ");
 }
 
-/**
- * Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. Add no
- * text around the error: restore-gate.ts matches the code at its start.
- */
+/** Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. */
 export function describeFailure(output: string, exit: string): string {
   const lines = output.trim().split("\n");
   const start = lines.findLastIndex((line) => /^error\b/.test(line));
@@ -65,9 +62,18 @@ export function describeFailure(output: string, exit: string): string {
   return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);
 }
 
+const failureOf = (state: JobState): string | undefined =>
+  state.kind === "running" ? state.lastFailure : "why" in state ? state.why : undefined;
+
+/** The code of the job's last error, which every release prints as `error CODE: message`. */
+export function errorCodeOf(state: JobState): ErrorCode | undefined {
+  const code = failureOf(state)?.split(":", 1)[0] ?? "";
+  return isErrorCode(code) ? code : undefined;
+}
+
 /** Why a job cannot start, has failed, or failed before its current attempt. */
 export function problemOf(state: JobState, subject: Subject): string | undefined {
-  const why = state.kind === "running" ? state.lastFailure : "why" in state ? state.why : undefined;
+  const why = failureOf(state);
   const { lastPointTime } = causeOf(state);
   return why && nameFields(lastPointTime === undefined ? why : `${why}; set --at to ${lastPointTime}`, subject);
 }
@@ -86,7 +92,7 @@ export function causeOf(state: JobState): FailureCause {
 
 /** Whether the job failed because its image cannot look for a former cluster's backups. */
 export function lacksBootstrap(state: JobState): boolean {
-  return problemOf(state, "cluster") === NO_BOOTSTRAP;
+  return failureOf(state) === NO_BOOTSTRAP;
 }
 
 /** The status of a RheaBackup. */

@@ -9,7 +9,7 @@
 import { STARTED_EMPTY } from "@rhea/proto";
 import type { Condition, RheaClusterSpec } from "../api/index.js";
 import type { PdView, Plan } from "../plan/index.js";
-import { causeOf, describeRestore, problemOf, type JobState } from "./job-state.js";
+import { causeOf, describeRestore, errorCodeOf, problemOf, type JobState } from "./job-state.js";
 import { startsClosed } from "./jobs.js";
 
 export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "message">;
@@ -119,7 +119,7 @@ function whyClosed({ backup, restoreFrom }: RheaClusterSpec, job: JobState): [re
     ];
   const checking = `${closed} backup.destination is checked for a former cluster's backups`;
   if (problem === undefined) return ["CheckingBackups", checking];
-  return problem.startsWith("ALREADY_EXISTS") ? ["BackupsExist", problem] : ["CheckFailed", `${checking}: ${problem}`];
+  return errorCodeOf(job) === "ALREADY_EXISTS" ? ["BackupsExist", problem] : ["CheckFailed", `${checking}: ${problem}`];
 }
 
 function outcomeOf(

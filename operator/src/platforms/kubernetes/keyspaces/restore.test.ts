@@ -139,16 +139,17 @@ describe("restoreFrom of a RheaKeyspace", () => {
       args.filter((arg) => /^--(keyspace|id)=/.test(arg)),
       [`--keyspace=${keyspaceNameOf(tenant({}))}`, "--id=$$(HOME)"],
     );
-    f.api.edit(RESOURCES.pods, POD, jobPodStatus(1, "error NOT_FOUND: s3://private has only a"));
-    assert.equal(await f.reconcile("t", "tenant"), "RestoreFailed");
-    assert.doesNotMatch(JSON.stringify(f.object("t", "tenant")), /private/);
-    for (const report of [
-      '{"lastPointTime":"2026-05-01T12:00:00.000Z"}\nerror NOT_FOUND: private',
-      "error NOT_FOUND: it last existed at 2026-05-01T12:00:00.000Z; private, as 0.2.0 says it",
-    ]) {
+    const setTime = /12:00:00.000Z: set restoreFrom.time to that"/;
+    for (const [report, advice] of [
+      ["error NOT_FOUND: s3://private has only a", /no backup has this keyspace/],
+      ["error UNAVAILABLE: the proxy for s3://private answered NOT_FOUND", /the restore has failed/],
+      ['{"lastPointTime":"2026-05-01T12:00:00.000Z"}\nerror NOT_FOUND: private', setTime],
+      ["error NOT_FOUND: it last existed at 2026-05-01T12:00:00.000Z; private, as 0.2.0 says it", setTime],
+    ] as const) {
       f.api.edit(RESOURCES.pods, POD, jobPodStatus(1, report));
-      await f.reconcile("t", "tenant");
-      assert.match(JSON.stringify(f.object("t", "tenant")), /12:00:00.000Z: set restoreFrom.time to that"/);
+      assert.equal(await f.reconcile("t", "tenant"), "RestoreFailed");
+      assert.match(JSON.stringify(f.object("t", "tenant")), advice);
+      assert.doesNotMatch(JSON.stringify(f.object("t", "tenant")), /private/);
     }
     const name = keyspaceNameOf(tenant({}));
     f.infos.set(name, infoOf({ name, id: 7, owner: "RheaKeyspace tenant/t a-1" }));

@@ -4,7 +4,7 @@
  */
 import type { Logger } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, type RheaClusterSpec } from "../../../api/index.js";
-import { causeOf, describeRestore, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
+import { causeOf, describeRestore, errorCodeOf, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { findJobPod, jobPodName, jobStateOf, ensureJobPod, type JobContext } from "../backups/job-pod.js";
 import { ownerText, readiness, type ObservedKeyspace, type RheaKeyspaceObject, type Readiness } from "./observed.js";
@@ -47,9 +47,10 @@ export async function syncRestore(
   const lastTime = causeOf(state).lastPointTime;
   if (lastTime !== undefined)
     return readiness("RestoreFailed", `the keyspace last existed at ${lastTime}: set restoreFrom.time to that`);
-  const cause = /\bNOT_FOUND\b/.test(why)
-    ? "no backup has this keyspace at the requested point"
-    : "the restore has failed";
+  const cause =
+    errorCodeOf(state) === "NOT_FOUND"
+      ? "no backup has this keyspace at the requested point"
+      : "the restore has failed";
   return readiness(
     "RestoreFailed",
     `${cause}: the cluster's administrator finds details in its BackupHealthy condition or the log of pod ${podName(object)}`,

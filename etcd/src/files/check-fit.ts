@@ -95,10 +95,7 @@ function quotaAdvice(bytes: number): string {
   return `pass --quota ${asFlagValue(Math.min(2 * bytes, max))}`;
 }
 
-/**
- * `bytes` is what will count against the quota: exact for keys and leases, and approximate for users and roles. The
- * sums here and in `historyProblem` must match `KeyspaceState.bytes`, or a load could pass this check and fail midway.
- */
+/** `bytes` is what will count against the quota: exact for keys and leases, and approximate for users and roles. */
 async function measure(source: Contents, limitBytes: number, onProgress: CheckOptions["onProgress"]) {
   const [unwritable, unloadable, orphans] = [new KeyList(), new KeyList(), new KeyList()];
   const leaseIds = new Set(source.leases.map(({ id }) => id));

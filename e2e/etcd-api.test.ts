@@ -18,7 +18,7 @@ import {
   type Name,
   type Request,
 } from "@rhea/etcd/testing";
-import { createRandom } from "@rhea/testkit";
+import { createRandom, succeeds } from "@rhea/testkit";
 import { AUTH, KV, type Step } from "./etcd-api/calls.js";
 import { LINES, type Line } from "./etcd-api/lines.js";
 import { suiteCluster, type OperatedCluster } from "./harness/local-cluster.js";
@@ -36,15 +36,7 @@ async function startBoth(cluster: OperatedCluster): Promise<[string, ...string[]
   const urls = cluster
     .running!.status()
     .processes.flatMap(({ etcdAddress }) => (etcdAddress ? [`http://${etcdAddress}`] : []));
-  await until(
-    "the default keyspace serves",
-    () =>
-      etcdctl(urls[0]!, "get a").then(
-        () => true,
-        () => false,
-      ),
-    90_000,
-  );
+  await until("the default keyspace serves", () => succeeds(etcdctl(urls[0]!, "get a")), 90_000);
   // etcd 3.6 serves up to 4 s before it writes its storage version, which its snapshots name.
   const isSettled = async () => !/"storage":"(?:3\.5|unknown)/.test(await (await fetch(`${etcd}/version`)).text());
   await until("etcd has its storage version", isSettled, 60_000);

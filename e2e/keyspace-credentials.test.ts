@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect, type ConnectionOptions } from "node:tls";
 import type { TlsFiles } from "@rhea/common";
-import { closersPerTest } from "@rhea/testkit";
+import { closersPerTest, succeeds } from "@rhea/testkit";
 import { responseTo } from "./harness/probes.js";
 import { until, rheactlOutput } from "./harness/process.js";
 import { dial, join as relay, listen } from "./harness/proxy.js";
@@ -180,12 +180,7 @@ describe("existing etcd credentials", function () {
     const steps = ["put /app/a 1", "put /private/b 2", ...AUTH_SETUP];
     for (const step of steps) await ctl(url, `${as("direct")} ${step}`);
     try {
-      await until("root logs in", () =>
-        ctl(url, `${PASSWORD} get /case/tls`).then(
-          () => true,
-          () => false,
-        ),
-      );
+      await until("root logs in", () => succeeds(ctl(url, `${PASSWORD} get /case/tls`)));
       await assert.rejects(ctl(url, `${PASSWORD} auth disable`), /would lock this client out/);
       await ctl(url, `${PASSWORD} snapshot save ${at("db")}`);
     } finally {

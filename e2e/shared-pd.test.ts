@@ -9,7 +9,7 @@ import { nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { createCa, issue } from "@rhea/operator";
 import { KvMethods, PdMethods } from "@rhea/proto";
-import { folderPerSuite } from "@rhea/testkit";
+import { folderPerSuite, succeeds } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, type Member } from "./harness/members.js";
 import { metricsOf } from "./harness/probes.js";
@@ -167,17 +167,7 @@ describe("clusters that share a PD", function () {
       for (const id of [A, B, HOST]) {
         await until(`the store of ${id} speaks`, () => isHeard(id), 60_000);
         assert.equal((await kv(id).admin.clusterInfo()).loss?.rebuiltAt, 0);
-        await until(
-          `${id} is rebuilt`,
-          () =>
-            kv(id)
-              .admin.rebuildRecords({ preview: false })
-              .then(
-                () => true,
-                () => false,
-              ),
-          60_000,
-        );
+        await until(`${id} is rebuilt`, () => succeeds(kv(id).admin.rebuildRecords({ preview: false })), 60_000);
       }
       for (const id of [HOST, A, B]) {
         await until(`the store of ${id} is back`, () => isHeard(id), 60_000);

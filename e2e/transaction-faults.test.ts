@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Admin } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import {
   RANGE_COMMANDS,
@@ -15,10 +14,10 @@ import {
   TransactionWorkload,
   VERSION_COMMANDS,
 } from "@rhea/history";
-import { createRandom, folderPerSuite } from "@rhea/testkit";
+import { createRandom, folderPerSuite, succeeds } from "@rhea/testkit";
 import { paddingOf } from "./consistency/padding.js";
 import { startBackupAgent, type BackupAgent } from "./harness/backup-agent.js";
-import { regionsOf, setBoundary } from "./harness/boundaries.js";
+import { setBoundary, toggleBoundary } from "./harness/boundaries.js";
 import { DeepCompactions, SMALL_BUFFERS } from "./harness/compactions.js";
 import { freeAddresses, HandCluster } from "./harness/hand-cluster.js";
 import { until } from "./harness/process.js";
@@ -37,23 +36,6 @@ const PADDING_BYTES = 1_024;
 /** Each store makes so many compactions below level 1. */
 const COMPACTIONS = 5;
 const WAIT_MS = 120_000;
-
-/**
- * Asks PD to split at `key`, or to merge the two regions that meet there. PD may refuse while it has other operations.
- */
-async function toggleBoundary(admin: Admin, key: string): Promise<void> {
-  const regions = await regionsOf(admin);
-  const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;
-  const right = regions.find(({ start }) => start === key);
-  if (right === undefined) await admin.addOperation({ kind: "split", regionId, splitKey: key });
-  else await admin.merge(right.regionId, { into: regionId });
-}
-
-const succeeds = (call: Promise<unknown>): Promise<boolean> =>
-  call.then(
-    () => true,
-    () => false,
-  );
 
 describe("transactions on processes that are killed", function () {
   this.timeout(SECONDS * 1_000 + 5 * WAIT_MS);

@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { RheaClient } from "@rhea/client";
 import { KvMethods, PdMethods, RaftMethods, type Region, type Store } from "@rhea/proto";
+import { setBoundary } from "../harness/boundaries.js";
 import { pageOf } from "../harness/probes.js";
 import { isAlive, killAll, until } from "../harness/process.js";
 import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated } from "../harness/tls-cluster.js";
@@ -188,15 +189,8 @@ describe("a cluster that is abused", function () {
 
   it("shows no key on a page or in a log, not even one at which a region begins", async () => {
     const splitKey = "open/secret";
-    await until("the split", async () => {
-      await checkWhole();
-      const region = regions.findLast(({ startKey }) => Buffer.compare(startKey, Buffer.from(splitKey)) <= 0);
-      if (Buffer.from(region?.startKey ?? "").toString() === splitKey) return true;
-      return root.admin.addOperation({ kind: "split", regionId: region?.regionId ?? 0, splitKey }).then(
-        () => undefined,
-        () => undefined,
-      );
-    });
+    await setBoundary(root.admin, splitKey, true);
+    await checkWhole();
     assert.match(await page("store-2", "/debug/regions"), /^off/);
     const forms = (["utf8", "hex", "base64url"] as const).map((form) => Buffer.from(splitKey).toString(form));
     for (const [member, running] of cluster.processes) {

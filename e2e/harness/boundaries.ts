@@ -9,19 +9,20 @@ export async function regionsOf(admin: Admin): Promise<{ regionId: number; start
   );
 }
 
-/** Splits at `key`, or merges the two regions that meet there. Resolves when PD shows the result. */
+/** Asks PD to split at `key`, or to merge the two regions that meet there. Returns true if it is already as wanted. */
+export async function toggleBoundary(admin: Admin, key: string, isWanted?: boolean): Promise<boolean> {
+  const regions = await regionsOf(admin);
+  const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;
+  const right = regions.find(({ start }) => start === key);
+  if ((right !== undefined) === isWanted) return true;
+  if (right === undefined) await admin.addOperation({ kind: "split", regionId, splitKey: key });
+  else await admin.merge(right.regionId, { into: regionId });
+  return false;
+}
+
+/** Resolves when PD shows the result. */
 export async function setBoundary(admin: Admin, key: string, isWanted: boolean): Promise<void> {
-  const isDone = async (): Promise<boolean> => {
-    const regions = await regionsOf(admin);
-    const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;
-    const right = regions.find(({ start }) => start === key);
-    if ((right !== undefined) === isWanted) return true;
-    const asked = right
-      ? admin.merge(right.regionId, { into: regionId })
-      : admin.addOperation({ kind: "split", regionId, splitKey: key });
-    // PD refuses while the region has an operation, such as this one from the attempt before.
-    await asked.catch(() => undefined);
-    return false;
-  };
+  // PD refuses while the region has an operation, such as this one from the attempt before.
+  const isDone = () => toggleBoundary(admin, key, isWanted).catch(() => false);
   await until(`a ${isWanted ? "split" : "merge"} at ${key}`, isDone, 60_000);
 }

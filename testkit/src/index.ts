@@ -8,7 +8,7 @@ export { folderPerSuite, folderPerTest } from "./env-node/folder-per-test.js";
 export { freePort, listenOnLoopback } from "./env-node/free-port.js";
 export { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "./env-node/seaweedfs.js";
 export { EventQueue } from "./event-queue.js";
-export { polling, rejection } from "./outcomes.js";
+export { polling, rejection, succeeds } from "./outcomes.js";
 export { createProcessTime, pickLoad, type ProcessTime } from "./process-time.js";
 export { createRandom, type SimRandom } from "./random.js";
 export { createSimDisk, type SimDisk } from "./sim-disk.js";

@@ -33,3 +33,5 @@ export async function rejection(call: Promise<unknown>): Promise<RheaError> {
   assert.ok(error instanceof RheaError, String(error));
   return error;
 }
+
+export const succeeds = (call: Promise<unknown>): Promise<boolean> => call.then(() => true).catch(() => false);

@@ -8,7 +8,7 @@ import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { silentLogger, type Disk, type DiskFile, type RheaError } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, succeeds } from "@rhea/testkit";
 import { openLog } from "./open-log.js";
 import { created, entries, type TestLog } from "./testing/test-log.js";
 
@@ -181,10 +181,7 @@ describe("the log on a disk whose calls fail", () => {
       for (let after = 6; after < 40; after += 3) {
         const directory = pathOf(`${call}-${after}`);
         const opened = await open(directory, failing(call, after));
-        const isCreated = await opened.log.append([created(1)]).then(
-          () => true,
-          () => false,
-        );
+        const isCreated = await succeeds(opened.log.append([created(1)]));
         if (!isCreated) continue;
         const acknowledged = await appendUntilFailure(opened, 300_000, 60);
         await assertStopped(opened);

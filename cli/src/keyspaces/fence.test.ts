@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { folderPerTest, freePort } from "@rhea/testkit";
 import type { CommandContext } from "../commands/context.js";
 import { EtcdClient } from "./etcd-client.js";
-import { liftFence, newCutoverId, raiseFence, requireFenced } from "./fence.js";
+import { liftFence, listFences, newCutoverId, raiseFence, requireFenced } from "./fence.js";
 
 for (const variable of ["ETCD_34", "ETCD_35"]) {
   const program = process.env[variable] ?? "";
@@ -28,6 +28,10 @@ for (const variable of ["ETCD_34", "ETCD_35"]) {
         await requireFenced(etcd, keyspace, cutoverId);
         await liftFence(etcd, cutoverId);
         await assert.rejects(requireFenced(etcd, keyspace, cutoverId), /disarmed/);
+        // Every release gives this keyspace's cutovers the IDs from 2 ** 40 up to `last`.
+        const last = 2 ** 40 + 2 ** 24 - 1;
+        for (const id of [last, last + 1]) await raiseFence(etcd, id);
+        assert.deepEqual(await listFences(etcd, keyspace), { own: [last], hasOthers: true });
       } finally {
         etcd.close();
         child.kill("SIGKILL");

@@ -82,8 +82,7 @@ describe("a store that asks to reinitialize because its disk is stale", () => {
     sim.kill(store);
     await sim.time.advance(5000);
     assert.equal(await ask(sim, store), "");
-    const { lifecycle, diskLost } = known();
-    assert.deepEqual([lifecycle, diskLost], ["draining", true]);
+    assert.deepEqual([known().lifecycle, known().diskLost, known().drainOrigin], ["draining", true, "store"]);
     await sim.leading.storeManager.putStore(identityFromProto(registered(sim, store)));
     assert.deepEqual([known().lifecycle, known().diskLost, known().drainOrigin], ["up", false, ""]);
     await sim.restartPd();

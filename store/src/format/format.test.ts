@@ -74,10 +74,12 @@ describe("local records", () => {
     }
   });
 
-  it("do not take the size error of an earlier release for a sampled size", () => {
-    const body = Buffer.from(Float64Array.of(1, 2, 3, 4, 5, 6, 0, 0).buffer);
+  it("read the size states of earlier releases, and do not take a size error for one", () => {
+    const stored = (...size: number[]) => withChecksum(Buffer.from(Float64Array.of(1, 2, 3, 4, 5, 6, ...size).buffer));
     const state = { index: 1, term: 2, revision: 3, stamp: 4, approximateSize: 5, approximateKeys: 6 };
-    assert.deepEqual(decodeApplyState(withChecksum(body)), state);
+    assert.deepEqual(decodeApplyState(stored(0, 0)), state);
+    for (const [index, sizeState] of ["exact", "changed", "guess"].entries())
+      assert.deepEqual(decodeApplyState(stored(index, -1)), { ...state, sizeState });
   });
 
   it("are refused when damaged or of an unknown version", () => {

@@ -155,7 +155,9 @@ describe("process identity", () => {
   const at = folderPerTest();
 
   it("knows this process, and that a number without a process has none @slow", async () => {
-    assert.ok(isRunning({ pid: process.pid, startToken: startTokenOf(process.pid) ?? "" }));
+    const startToken = startTokenOf(process.pid) ?? "";
+    assert.ok(isRunning({ pid: process.pid, startToken }));
+    if (process.platform === "linux") assert.match(startToken, /^[-0-9a-f]{36}:\d+$/, "the form in older lock files");
     const child = spawn(process.execPath, ["-e", ""], { stdio: "ignore" });
     const pid = child.pid ?? 0;
     await once(child, "exit");

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
-import { STARTED_EMPTY } from "@rhea/proto";
 import { Registry } from "prom-client";
 import type { RheaClusterSpec } from "../../../api/index.js";
 import { withBackupConditions } from "../../../backup/index.js";
@@ -287,7 +286,7 @@ describe("a new cluster with spec.backup", () => {
     await reconcile();
     await reconcile();
     assert.match(argsOf(fixture), /--bootstrap=if-exists/);
-    Object.assign(environment, { restoreGate: undefined, restoredFrom: STARTED_EMPTY });
+    Object.assign(environment, { restoreGate: undefined, restoredFrom: "none" }); // as released PDs store it
     await reconcile();
     assert.match(await reconcile(), /Ready=True[^]*Restored=True StartedEmpty/);
   });

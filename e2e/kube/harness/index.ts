@@ -47,5 +47,5 @@ export type { KeyspaceFiles } from "./keyspace.js";
 export { startNumberedWrites } from "./numbered-writes.js";
 export type { NumberedWrites } from "./numbered-writes.js";
 export { applyGatewayExample, getFromPod } from "./gateway-example.js";
-export { useVolumeCopies } from "./volume-copies.js";
+export { untilStoresAnswer, useVolumeCopies } from "./volume-copies.js";
 export { auditBank, startBank } from "./bank.js";

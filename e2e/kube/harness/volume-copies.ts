@@ -6,6 +6,7 @@ import { mustRun } from "./command.js";
 import type { KubeObject, Manifest, Pod } from "./kinds.js";
 import type { Lane } from "./lane.js";
 import { killContainer } from "./nodes.js";
+import { until } from "./wait.js";
 
 type Claim = KubeObject & { readonly spec: { readonly volumeName: string } };
 type Volume = KubeObject & { readonly spec: { readonly local: { readonly path: string } } };
@@ -45,4 +46,12 @@ export function useVolumeCopies(lane: Lane, target = lane): (pod: Pod) => Promis
       },
     ];
   };
+}
+
+/** Waits until `recover` reaches the three stores of demo. A pod can wait long for its restored claim to bind. */
+export async function untilStoresAnswer(lane: Lane): Promise<void> {
+  const plan = () => lane.plugin(["recover", "demo", "--from-copies", "--dry-run", "-o", "json"]);
+  const stores = async () => (JSON.parse((await plan()).out) as { stores: { state: string }[] }).stores;
+  const allAnswer = async () => (await stores()).filter(({ state }) => state !== "lost").length === 3;
+  await until("three stores answer", allAnswer, 90_000);
 }

@@ -11,6 +11,7 @@ import {
   sleep,
   startNumberedWrites,
   timed,
+  untilStoresAnswer,
   useLane,
   useVolumeCopies,
   type Checksum,
@@ -109,6 +110,7 @@ describe("forced recovery", () => {
     await demo.apply(SPEC);
     await lane.apply(KEYSPACE);
     await untilBlocked();
+    await untilStoresAnswer(lane);
     const { seconds, result } = await timed(() => recover(["--yes"]));
     assert.match(result.out, /stale[^]*Recovered: .* is Ready/, result.err);
     note("volume copies, recover to Ready", `${seconds} s`);

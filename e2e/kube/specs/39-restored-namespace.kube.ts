@@ -6,6 +6,7 @@ import {
   needsNodes,
   runProgram,
   until,
+  untilStoresAnswer,
   useLane,
   useVolumeCopies,
   type Checksum,
@@ -86,6 +87,7 @@ describe("a restore into another namespace", () => {
   });
 
   it("recovers all keys from the copies", async () => {
+    await untilStoresAnswer(target);
     const { out, err } = await target.plugin(["recover", "demo", "--from-copies", "--yes"], { timeoutMs: 240_000 });
     assert.match(out, /Recovered: .* is Ready/, err);
     assert.deepEqual(await checksum(await copy.connect(), DATA), data);

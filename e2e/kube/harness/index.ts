@@ -33,8 +33,8 @@ export {
   killOperator,
   operatorPods,
   operatorReady,
-  scaleOperator,
   startOperatorKiller,
+  useSecondOperator,
 } from "./operator.js";
 export { brokenImage, image, previousChart, previousImage } from "./images.js";
 export { enforcePlatformAdmission, FIRST_UID, requireLabel, SIDECAR } from "./admission.js";

@@ -5,7 +5,7 @@ import { deleteObject, listObjects } from "./api.js";
 import { CommandError, mustRun, runProgram } from "./command.js";
 import { image } from "./images.js";
 import type { Pod } from "./kinds.js";
-import { hasNodeControl, killContainer } from "./nodes.js";
+import { hasNodeControl, killContainer, needsNodes } from "./nodes.js";
 import { sleep, until } from "./wait.js";
 
 /** Where the operator runs. */
@@ -51,10 +51,22 @@ export function operatorPods(): Promise<Pod[]> {
 }
 
 /** Runs so many operators, of which one leads. Resolves when all are available. */
-export async function scaleOperator(replicas: number): Promise<void> {
+async function scaleOperator(replicas: number): Promise<void> {
   const target = ["--namespace", OPERATOR_NAMESPACE, "deployment", "--selector", OPERATOR_LABELS];
   await mustRun("kubectl", ["scale", ...target, `--replicas=${replicas}`]);
   await mustRun("kubectl", ["rollout", "status", ...target, "--timeout=60s"], { timeoutMs: 70_000 });
+}
+
+/** For a spec that stops nodes, of which one may be the operator's. Call this in `describe`, after `useLane`. */
+export function useSecondOperator(): void {
+  before(async function () {
+    needsNodes(this);
+    await scaleOperator(2);
+  });
+  after(async function () {
+    this.timeout(60_000);
+    if (hasNodeControl) await scaleOperator(1);
+  });
 }
 
 /** Takes the operator's pods away without a grace period. Resolves at once. */

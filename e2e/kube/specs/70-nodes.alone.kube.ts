@@ -3,19 +3,17 @@ import assert from "node:assert/strict";
 import {
   checksum,
   conditionOf,
-  hasNodeControl,
   healNode,
-  needsNodes,
   nodeOf,
   note,
   partitionNode,
-  scaleOperator,
   startLoad,
   startNode,
   stopNode,
   timed,
   until,
   useLane,
+  useSecondOperator,
   type Pod,
   type RheaClusterObject,
 } from "../harness/index.js";
@@ -24,6 +22,7 @@ const DEAD_AFTER_S = 30;
 
 describe("nodes", () => {
   const lane = useLane({ operator: true });
+  useSecondOperator();
   const demo = () => lane.rheaCluster("demo");
   const spec = {
     pd: { replicas: 3, storage: { size: "1Gi" } },
@@ -40,16 +39,6 @@ describe("nodes", () => {
       assert.fail(`stores on ${String(nodes)}`)
     );
   };
-
-  before(async function () {
-    needsNodes(this);
-    // The node that is lost may be the operator's: two of them, and the other takes over.
-    await scaleOperator(2);
-  });
-  after(async function () {
-    this.timeout(60_000);
-    if (hasNodeControl) await scaleOperator(1);
-  });
 
   it("spreads members and stores over the nodes", async () => {
     await demo().apply(spec);

@@ -5,15 +5,13 @@
 import assert from "node:assert/strict";
 import {
   checksum,
-  hasNodeControl,
-  needsNodes,
   nodeOf,
   note,
-  scaleOperator,
   startNode,
   stopNode,
   timed,
   useLane,
+  useSecondOperator,
   type RheaClusterObject,
 } from "../harness/index.js";
 
@@ -23,18 +21,10 @@ const MIN_REGIONS = 25;
 
 describe("a node that comes back half-way", () => {
   const lane = useLane({ operator: true });
+  useSecondOperator();
   const demo = () => lane.rheaCluster("demo");
   const storesOf = (cluster: RheaClusterObject) => cluster.status?.stores ?? [];
   const namesOf = (cluster: RheaClusterObject) => storesOf(cluster).map(({ name }) => name);
-
-  before(async function () {
-    needsNodes(this);
-    await scaleOperator(2);
-  });
-  after(async function () {
-    this.timeout(60_000);
-    if (hasNodeControl) await scaleOperator(1);
-  });
 
   it("keeps three stores, of the spare and the one that returned the one with more regions, and loses nothing", async () => {
     await demo().apply({

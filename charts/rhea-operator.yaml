@@ -18,7 +18,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -43,7 +43,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 automountServiceAccountToken: true
 ---
 # Source: rhea/templates/crds.yaml
@@ -58,7 +58,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: rheabackups.rheakv.io
 spec:
   group: rheakv.io
@@ -215,7 +215,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: rheaclusters.rheakv.io
 spec:
   group: rheakv.io
@@ -3493,7 +3493,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: rheadata.rheakv.io
 spec:
   group: rheakv.io
@@ -3768,7 +3768,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: rheakeyspaces.rheakv.io
 spec:
   group: rheakv.io
@@ -4117,7 +4117,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: rheastores.rheakv.io
 spec:
   group: rheakv.io
@@ -4329,7 +4329,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -4392,7 +4392,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -4408,7 +4408,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -4433,7 +4433,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -4455,7 +4455,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4479,7 +4479,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4497,7 +4497,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -4517,7 +4517,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -4538,7 +4538,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   type: ClusterIP
   selector:
@@ -4561,7 +4561,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -4579,7 +4579,7 @@ spec:
         app.kubernetes.io/instance: rhea
         app.kubernetes.io/name: rhea-operator
         app.kubernetes.io/part-of: rhea
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       serviceAccountName: rhea-operator
       automountServiceAccountToken: true
@@ -4593,11 +4593,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: rhea:0.3.0
+          image: rhea:0.4.0
           imagePullPolicy: IfNotPresent
           command: [rhea-operator]
           args:
-            - --default-image=rhea:0.3.0
+            - --default-image=rhea:0.4.0
             - --leader-election-namespace=$(POD_NAMESPACE)
             - --health-address=0.0.0.0:8081
             - --log-level=info
@@ -4660,4 +4660,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 4ac7bfaf77bfce93c994f934b012e81ae5d24965d6496d95b5e82d688dbdb347
+# checksum: 3d9e02178922a95bf6293c7737e8e728da49d7765c9660aad71c03df9cebd8cb

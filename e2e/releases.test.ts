@@ -7,7 +7,7 @@ import { FEATURE_LEVEL } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 
-const RELEASES = ["e16a1641", "656cb410", "36656d43", "0f97fa44", "b3dffb25"];
+const RELEASES = ["e16a1641", "656cb410", "36656d43", "0f97fa44", "b3dffb25", "e3aaf4e4"];
 const CHECK_OUT = fileURLToPath(new URL("../images/check-out.mjs", import.meta.url));
 const WAIT_MS = 120_000;
 const ROWS = Array.from({ length: 500 }, (_, at) => ({ key: `k${1_000 + at}`, value: String(at).repeat(100) }));

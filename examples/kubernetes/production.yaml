@@ -5,7 +5,7 @@ kind: RheaCluster
 metadata:
   name: production
 spec:
-  image: registry.example/team/rhea:0.3.0
+  image: registry.example/team/rhea:0.4.0
   imagePullSecrets:
     - name: registry
   pd:

@@ -16,7 +16,7 @@ export interface ClusterIdentity {
   readonly namespace: string;
   /** metadata.uid of the RheaCluster. */
   readonly uid: string;
-  /** Processes check it on every connection. See platforms/kubernetes/cluster-id.ts. */
+  /** Processes check it on every connection. See platforms/kubernetes/observe/cluster-id.ts. */
   readonly clusterId: number;
   /** Clusters of which its volumes are copies; absent: none. */
   readonly copyOf?: readonly number[];

@@ -36,7 +36,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "killsAtOnce",
-    file: `${KUBERNETES}/writer.ts`,
+    file: `${KUBERNETES}/execute/writer.ts`,
     find: "gracePeriodSeconds: graceSeconds,",
     replace: "gracePeriodSeconds: 0,",
     breaks: "pods are deleted without a grace period",
@@ -45,7 +45,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "deletesVolumesEarly",
-    file: `${KUBERNETES}/execute.ts`,
+    file: `${KUBERNETES}/execute/execute-action.ts`,
     find: "await executeOnPd(context.pd(), action);",
     replace: `await executeOnPd(context.pd(), action);
       if (action.kind === "drainStore") await deleteMember(context, "store", action.name);`,
@@ -55,17 +55,19 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "forgetsOrdinals",
-    file: `${KUBERNETES}/records.ts`,
+    file: `${KUBERNETES}/observe/records.ts`,
     find: "Number(service?.metadata?.annotations?.[NEXT_ORDINAL_ANNOTATION] ?? 0)",
     replace: "0",
-    also: [{ file: `${KUBERNETES}/records.ts`, find: "objects.object.status?.pd?.nextOrdinal ?? 0", replace: "0" }],
+    also: [
+      { file: `${KUBERNETES}/observe/records.ts`, find: "objects.object.status?.pd?.nextOrdinal ?? 0", replace: "0" },
+    ],
     breaks: "the name of a member that has left is given out again",
     profile: "losses",
     caughtWithin: 20,
   },
   {
     name: "firstMemberBeginsAgain",
-    file: `${KUBERNETES}/sync-members.ts`,
+    file: `${KUBERNETES}/execute/sync-members.ts`,
     find: 'component === "pd" && initialised',
     replace: "false",
     breaks: "the first PD member begins a second PD when its volume is wiped",

@@ -12,7 +12,7 @@ import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObjec
 import { pruneTokenReviewers } from "./gateway/token-reviewers.js";
 import type { PlatformMetrics } from "./metrics.js";
 import { forgetCluster, reconcileCluster } from "./reconcile.js";
-import type { SharedCaches } from "./shared-caches.js";
+import type { SharedCaches } from "./startup/shared-caches.js";
 
 const WORKERS = 4;
 const MANAGED = `${MANAGED_BY}=${MANAGER}`;

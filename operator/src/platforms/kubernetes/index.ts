@@ -5,5 +5,5 @@
  * state is in Kubernetes and PD. The clock, timers, randomness and clients are injected.
  */
 export { createPlatformMetrics } from "./metrics.js";
-export { startOperator } from "./operator.js";
+export { startOperator } from "./startup/operator.js";
 export type { PdTarget } from "./deps.js";

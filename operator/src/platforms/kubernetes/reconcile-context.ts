@@ -1,9 +1,9 @@
 import type { Observed, Plan } from "../../plan/index.js";
-import type { ClusterObjects } from "./cluster-objects.js";
+import type { ClusterObjects } from "./observe/cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import type { ReconcilerState } from "./reconciler-state.js";
 import type { Times } from "./times.js";
-import type { Writer } from "./writer.js";
+import type { Writer } from "./execute/writer.js";
 
 /**
  * The observation and plan of one reconcile of a RheaCluster, which `reconcileCluster` passes to its remaining steps.

@@ -7,7 +7,7 @@
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { withKind } from "../with-kind.js";
+import { withKind } from "../startup/with-kind.js";
 import { BACKUPS, reconcileBackup } from "./on-demand.js";
 
 /** Adds RheaBackups to a controller of clusters. Nothing else waits for their CRD. */

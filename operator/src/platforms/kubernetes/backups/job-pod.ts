@@ -19,14 +19,14 @@ import {
   podMetadataPatch,
   secretTexts,
 } from "../../../specs/index.js";
-import { currentImage, imageForPods } from "../cluster-image.js";
-import type { ClusterObjects } from "../cluster-objects.js";
+import { currentImage, imageForPods } from "../observe/cluster-image.js";
+import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
-import { findInitProblem, findProblem, outdatedPullSettings } from "../pending.js";
-import { isQuotaRefusal } from "../refusals.js";
-import { awaitsVolumeRestore } from "../restored-pods.js";
-import { ensureObject } from "../sync-objects.js";
-import { abortsReconcile, attempt, type Writer } from "../writer.js";
+import { findInitProblem, findProblem, outdatedPullSettings } from "../observe/pending.js";
+import { isQuotaRefusal } from "../execute/refusals.js";
+import { awaitsVolumeRestore } from "../observe/restored-pods.js";
+import { ensureObject } from "../execute/sync-objects.js";
+import { abortsReconcile, attempt, type Writer } from "../execute/writer.js";
 
 const READ_TIMEOUT_MS = 2_000;
 

@@ -11,15 +11,15 @@ import { RESOURCES } from "../../../kube/index.js";
 import { FRESH_POLL_MS, type Blocked } from "../../../plan/index.js";
 import { ordinalOf, type Component } from "../../../specs/index.js";
 import { withTimes } from "../../conditions.js";
-import { successorIdOf } from "../cluster-id.js";
+import { successorIdOf } from "../observe/cluster-id.js";
 import { CLUSTERS } from "../deps.js";
-import { recordVolumesLost } from "../events.js";
-import { deleteMember } from "../execute.js";
-import { pdAdmin } from "../pd-connection.js";
+import { recordVolumesLost } from "../status/events.js";
+import { deleteMember } from "../execute/execute-action.js";
+import { pdAdmin } from "../observe/pd-connection.js";
 import type { ReconcileContext } from "../reconcile-context.js";
-import { memberOfClaim } from "../records.js";
+import { memberOfClaim } from "../observe/records.js";
 import { formatTime } from "../times.js";
-import { attempt } from "../writer.js";
+import { attempt } from "../execute/writer.js";
 import { agentPodName, findJobPod, restorePodName } from "./job-pod.js";
 
 /**

@@ -8,11 +8,11 @@ import { isDeepStrictEqual } from "node:util";
 import { API_VERSION, BACKUP_KIND, type RheaBackupSpec, type RheaBackupStatus } from "../../../api/index.js";
 import { gateOf, onDemandJob, onDemandStatus, type JobState } from "../../../backup/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Pod, type Resource } from "../../../kube/index.js";
-import { gatherObjects } from "../cluster-objects.js";
+import { gatherObjects } from "../observe/cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
-import { healthStatusIfSupported, type Health } from "../kstatus.js";
+import { healthStatusIfSupported, type Health } from "../status/kstatus.js";
 import { formatTime } from "../times.js";
-import { Writer } from "../writer.js";
+import { Writer } from "../execute/writer.js";
 import { jobPodName, jobStateOf, ensureJobPod } from "./job-pod.js";
 
 interface RheaBackupObject extends KubeObject {

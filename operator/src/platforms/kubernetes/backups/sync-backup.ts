@@ -25,12 +25,12 @@ import {
 import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
 import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
-import { recordRoleEvent } from "../events.js";
-import { pdAdmin } from "../pd-connection.js";
+import { recordRoleEvent } from "../status/events.js";
+import { pdAdmin } from "../observe/pd-connection.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { ReconcileContext } from "../reconcile-context.js";
-import { isRheaReady } from "../readiness.js";
-import { attempt } from "../writer.js";
+import { isRheaReady } from "../observe/readiness.js";
+import { attempt } from "../execute/writer.js";
 import { findJobPod, jobStateOf, ensureJobPod, agentPodName, restorePodName } from "./job-pod.js";
 import { trackLastPoint } from "./last-point.js";
 

@@ -8,7 +8,7 @@ import { DataConnections } from "@rhea/resources/data";
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { withKind } from "../with-kind.js";
+import { withKind } from "../startup/with-kind.js";
 import { reconcileData } from "./reconcile.js";
 import { DATA } from "./status.js";
 import type { TargetDeps } from "./target.js";

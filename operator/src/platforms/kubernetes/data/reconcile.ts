@@ -19,7 +19,7 @@ import { clusterNamespaceOf, sourceRefOf } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
 import type { PlatformDeps } from "../deps.js";
-import { describeError } from "../pd-connection.js";
+import { describeError } from "../observe/pd-connection.js";
 import { formatTime } from "../times.js";
 import { DATA, DATA_FINALIZER, REASONS, dataStatus, problem, type Problem, type RheaDataObject } from "./status.js";
 import { findTarget, managerOf, type Target, type TargetDeps } from "./target.js";

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { describePlan, type DataPlan } from "@rhea/resources/data";
 import type { RheaDataSpec, RheaDataStatus } from "../../../api/index.js";
 import { RESOURCES, type KubeObject, type Resource } from "../../../kube/index.js";
-import { healthStatus } from "../kstatus.js";
+import { healthStatus } from "../status/kstatus.js";
 import { withoutNumbers } from "../without-numbers.js";
 
 /** A RheaData as the API server keeps it. */

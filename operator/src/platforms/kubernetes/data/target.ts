@@ -8,11 +8,11 @@ import type { DataConnections, StoreAddress } from "@rhea/resources/data";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, namespaceProblem } from "../../../api/index.js";
 import { keyOf, objectKey } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
-import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
+import { gatherObjects, type ClusterObjects } from "../observe/cluster-objects.js";
 import type { Caches, DataConnectors, PlatformDeps } from "../deps.js";
 import { KEYSPACES, observeCluster, type RheaKeyspaceObject } from "../keyspaces/observed.js";
-import { canPollPd, targetOf } from "../pd-connection.js";
-import { isRheaReady } from "../readiness.js";
+import { canPollPd, targetOf } from "../observe/pd-connection.js";
+import { isRheaReady } from "../observe/readiness.js";
 import { problem, type Problem, type RheaDataObject } from "./status.js";
 
 export interface TargetDeps extends Pick<PlatformDeps, "kube" | "caches" | "clock" | "settings"> {

@@ -3,8 +3,8 @@ import type { RheaClusterStatus } from "../../../api/index.js";
 import { rheaContainerStatus, type Deployment, type Pod } from "../../../kube/index.js";
 import type { Blocked, Plan } from "../../../plan/index.js";
 import { isReady } from "../../conditions.js";
-import { findInitProblem, findProblem } from "../pending.js";
-import { describeOomKill } from "../process-state.js";
+import { findInitProblem, findProblem } from "../observe/pending.js";
+import { describeOomKill } from "../observe/process-state.js";
 
 const MAX_LOG_CHARACTERS = 300;
 /** Node's message, or a frame of the stack trace that follows it. */

@@ -5,7 +5,7 @@ import { buildSecret, labelsOf, secretTexts } from "../../../specs/index.js";
 import { CLUSTERS, type PlatformDeps } from "../deps.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { ReconcilerState } from "../reconciler-state.js";
-import { syncSecretCopies } from "../secret-copies.js";
+import { syncSecretCopies } from "../certificates/secret-copies.js";
 import { containerWith, makeFixture, metadataOf } from "../testing/platform-fixture.js";
 import { syncGateway } from "./sync-gateway.js";
 import { pruneTokenReviewers } from "./token-reviewers.js";

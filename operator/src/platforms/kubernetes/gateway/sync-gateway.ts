@@ -15,13 +15,13 @@ import {
   tlsSecretName,
   tokenAudience,
 } from "../../../specs/index.js";
-import { currentImage, imageForPods } from "../cluster-image.js";
-import { isForeign } from "../cluster-objects.js";
-import { isRheaReady } from "../readiness.js";
+import { currentImage, imageForPods } from "../observe/cluster-image.js";
+import { isForeign } from "../observe/cluster-objects.js";
+import { isRheaReady } from "../observe/readiness.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { isSubset } from "../subset.js";
-import { ensureOrDelete, isUpToDate } from "../sync-objects.js";
-import { Writer, attempt } from "../writer.js";
+import { ensureOrDelete, isUpToDate } from "../execute/sync-objects.js";
+import { Writer, attempt } from "../execute/writer.js";
 import { rolloutProblem, type GatewayOutcome } from "./status.js";
 import { setTokenReviewer } from "./token-reviewers.js";
 import { buildUsersSecret, serviceAccountProblems } from "./users-secret.js";

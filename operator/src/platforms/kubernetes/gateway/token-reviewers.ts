@@ -6,7 +6,7 @@ import { RheaError, retry } from "@rhea/common";
 import { RESOURCES, type ClusterRoleBinding } from "../../../kube/index.js";
 import { gatewayName, type ClusterIdentity } from "../../../specs/index.js";
 import type { PlatformDeps } from "../deps.js";
-import { Writer } from "../writer.js";
+import { Writer } from "../execute/writer.js";
 
 type Subjects = NonNullable<ClusterRoleBinding["subjects"]>;
 

@@ -3,9 +3,9 @@ import type { RheaClusterSpec } from "../../../api/index.js";
 import type { Secret } from "../../../kube/index.js";
 import type { Blocked } from "../../../plan/index.js";
 import { buildSecret, gatewayName, secretTexts, userSecretName } from "../../../specs/index.js";
-import type { ClusterObjects } from "../cluster-objects.js";
+import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { Caches } from "../deps.js";
-import { retainableSecrets } from "../retention.js";
+import { retainableSecrets } from "../execute/retention.js";
 
 /**
  * Leaves out the users whose certificates are not issued yet. The file names and the format of users.json are those

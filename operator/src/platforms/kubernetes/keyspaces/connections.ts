@@ -1,8 +1,8 @@
 import type { KeyspaceAdmin } from "@rhea/client";
-import { isRheaReady } from "../readiness.js";
-import type { ClusterObjects } from "../cluster-objects.js";
+import { isRheaReady } from "../observe/readiness.js";
+import type { ClusterObjects } from "../observe/cluster-objects.js";
 import { ReconcilerState } from "../reconciler-state.js";
-import { canPollPd, pdAdmin } from "../pd-connection.js";
+import { canPollPd, pdAdmin } from "../observe/pd-connection.js";
 
 type Deps = Parameters<typeof pdAdmin>[0];
 

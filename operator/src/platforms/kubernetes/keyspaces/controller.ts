@@ -5,7 +5,7 @@ import { WorkQueue, createController } from "../../../runtime/index.js";
 import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "../controller.js";
 import { CLUSTERS, type RheaClusterObject } from "../deps.js";
-import { waitUntilListable } from "../wait-until-listable.js";
+import { waitUntilListable } from "../startup/wait-until-listable.js";
 import { Connections } from "./connections.js";
 import { KEYSPACES } from "./observed.js";
 import { reconcileKeyspace, type ClusterSource } from "./reconcile.js";

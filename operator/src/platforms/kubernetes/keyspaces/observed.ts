@@ -12,9 +12,9 @@ import { RESOURCES, objectKey, type KubeObject, type Resource, type Secret } fro
 import { modeNow } from "../../../plan/index.js";
 import { PORTS, etcdUrl, keyspaceLabels, metadataPatch, secretTexts, withUserMetadata } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
-import type { ClusterObjects } from "../cluster-objects.js";
+import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { Caches } from "../deps.js";
-import { authoritiesOf } from "../shared-pd.js";
+import { authoritiesOf } from "../observe/shared-pd.js";
 import { isSubset } from "../subset.js";
 
 /** A RheaKeyspace as the API server keeps it. */

@@ -9,10 +9,10 @@ import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf } from "../../../a
 import { gateOf } from "../../../backup/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js";
-import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
+import { gatherObjects, type ClusterObjects } from "../observe/cluster-objects.js";
 import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from "../deps.js";
-import { describeError } from "../pd-connection.js";
-import { Writer, abortsReconcile, isNamespaceTerminating } from "../writer.js";
+import { describeError } from "../observe/pd-connection.js";
+import { Writer, abortsReconcile, isNamespaceTerminating } from "../execute/writer.js";
 import type { Connections } from "./connections.js";
 import { waitForData } from "./dependent-data.js";
 import { executeStep, writeStatus, type StepContext } from "./execute.js";

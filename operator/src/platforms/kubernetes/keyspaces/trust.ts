@@ -1,7 +1,7 @@
 import { KEYSPACE_KIND } from "../../../api/index.js";
 import type { CertificateInput } from "../../../certificates/index.js";
 import { KEYSPACE_CLUSTER_LABEL, KEYSPACE_CLUSTER_NAMESPACE_LABEL, secretTexts } from "../../../specs/index.js";
-import type { ClusterObjects } from "../cluster-objects.js";
+import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { Caches } from "../deps.js";
 
 /**

@@ -12,9 +12,9 @@ import {
 } from "../../../kube/index.js";
 import { Expectations } from "../../../runtime/index.js";
 import { labelsOf } from "../../../specs/index.js";
-import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
+import { gatherObjects, type ClusterObjects } from "../observe/cluster-objects.js";
 import { CACHED, CLUSTERS, type Caches, type RheaClusterObject } from "../deps.js";
-import { Writer } from "../writer.js";
+import { Writer } from "../execute/writer.js";
 
 /** What the tests drive. */
 export interface Fixture {

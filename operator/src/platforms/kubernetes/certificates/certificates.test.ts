@@ -1,0 +1,207 @@
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { silentLogger } from "@rhea/common";
+import { nodeRng } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
+import { folderPerTest, textMethod } from "@rhea/testkit";
+import { describeCertificate, issue } from "../../../certificates/index.js";
+import { RESOURCES } from "../../../kube/index.js";
+import { record } from "../../../plan/testing/plan-fixture.js";
+import { secretTexts, tlsSecretName } from "../../../specs/index.js";
+import { syncCertificates } from "./certificates.js";
+import { CLUSTERS } from "../deps.js";
+import type { ReconcileContext } from "../reconcile-context.js";
+import { makeFixture } from "../testing/platform-fixture.js";
+
+type Data = Readonly<Record<string, string>>;
+
+const STORE = tlsSecretName("demo-store-0");
+const GO_CA = fileURLToPath(new URL("../../../certificates/testing/go-ca.go", import.meta.url));
+const EC = "-newkey ec -pkeyopt ec_paramgen_curve:P-384";
+const Echo = { ...textMethod("Echo", "unary"), callers: ["admin"] };
+
+const base64 = (data: Data) =>
+  Object.fromEntries(Object.entries(data).map(([key, text]) => [key, Buffer.from(text).toString("base64")]));
+
+/** A cluster with certificates from the operator's own CA. */
+async function runningCluster() {
+  const fixture = makeFixture({ etcd: { enabled: true } });
+  const reconcilerState = {};
+  let wallMs = Date.now();
+  const pass = async (advanceMs = 0, settings = {}) => {
+    wallMs += advanceMs;
+    fixture.writes.splice(0);
+    const { blocked } = await syncCertificates({
+      deps: { ...fixture, settings, rng: nodeRng, logger: silentLogger },
+      reconcilerState,
+      times: { wallMs, nowMs: wallMs },
+      objects: fixture.objects(),
+      observed: { pds: [], stores: [record(0)] },
+      plan: { mode: "Reconcile", actions: [] },
+      writer: fixture.writer,
+    } as unknown as ReconcileContext);
+    return blocked.map(({ reason }) => reason).join("; ");
+  };
+  const read = (name: string): Data => secretTexts(fixture.get(RESOURCES.secrets, name) ?? {});
+  const give = (data: Data) => {
+    fixture.put(RESOURCES.secrets, { metadata: { name: "own", namespace: "ns" }, data: base64(data) });
+    fixture.edit(CLUSTERS, "demo", { spec: { tls: { issuerSecret: "own" } } });
+    return pass(60_000);
+  };
+  await pass();
+  return { fixture, pass, read, give, leaf: () => describeCertificate(read(STORE)["tls.crt"]!) };
+}
+
+describe("the cluster domain", () => {
+  it("is in the members' certificates, which alone are reissued when it changes @slow", async () => {
+    const { fixture, pass, leaf } = await runningCluster();
+    const before = leaf().dnsNames;
+    assert.ok(before.includes("demo-etcd.ns.svc.cluster.local"));
+    await pass(0, { clusterDomain: "corp.test" });
+    assert.deepEqual(
+      leaf().dnsNames,
+      before.map((name) => name.replace("cluster.local", "corp.test")),
+    );
+    assert.deepEqual(fixture.writes, [`apply secrets ${STORE}`]);
+  });
+});
+
+describe("tls.issuerSecret (needs go and openssl) @slow", function () {
+  this.timeout(120_000);
+  before(function () {
+    if (["go", "openssl"].some((program) => spawnSync(program, ["version"]).error !== undefined)) this.skip();
+  });
+  const at = folderPerTest();
+  const go = (flags: string) =>
+    JSON.parse(execFileSync("go", ["run", GO_CA, ...flags.split(" ")], { encoding: "utf8" })) as Data;
+  const text = (name: string) => readFileSync(at(name), "utf8");
+  function openssl(name: string, flags: string, parent?: string): Data {
+    const signer = parent === undefined ? "" : ` -CA ${parent}.crt -CAkey ${parent}.key`;
+    const args = `req -x509 -nodes -utf8 -subj /C=CH/DC=corp/O=Zürich+OU=a,b/CN=${name} -keyout ${name}.key -out ${name}.crt ${flags}${signer}`;
+    execFileSync("openssl", args.split(" "), { cwd: at(), stdio: "pipe" });
+    return { "tls.crt": text(`${name}.crt`), "tls.key": text(`${name}.key`), "ca.crt": text(`${parent ?? name}.crt`) };
+  }
+  function intermediate(rootFlags: string, flags = EC): Data {
+    openssl("root", rootFlags);
+    return openssl("ca", flags, "root");
+  }
+  function netOf(name: string, data: Data) {
+    for (const [file, content] of Object.entries(data)) writeFileSync(at(`${name}-${file}`), content);
+    const tls = { caFile: at(`${name}-ca.crt`), certFile: at(`${name}-tls.crt`), keyFile: at(`${name}-tls.key`) };
+    return grpcNet({ tls, logger: silentLogger });
+  }
+  async function call(store: Data, client: Data): Promise<void> {
+    const server = netOf("store", store).createServer();
+    server.unary(Echo, (request) => Promise.resolve(request));
+    const channel = netOf("client", client).connect(await server.listen("127.0.0.1:0"));
+    try {
+      assert.equal(await channel.unary(Echo, "a", { timeoutMs: 10_000 }), "a");
+    } finally {
+      channel.close();
+      await server.close(0);
+    }
+  }
+
+  const usable: Record<string, () => Data> = {
+    "Go, ECDSA in SEC 1": () => go("-intermediates 0"),
+    "Go, RSA in PKCS #1": () => go("-rsa"),
+    "Go, ECDSA in PKCS #8, two intermediates": () => go("-pkcs8 -intermediates 2"),
+    "Go, RSA in PKCS #8, an intermediate": () => go("-rsa -pkcs8 -intermediates 1"),
+    "OpenSSL, ECDSA": () => openssl("ca", EC),
+    "OpenSSL, RSA": () => openssl("ca", "-newkey rsa:2048"),
+    "OpenSSL, an ECDSA intermediate": () => intermediate("-newkey rsa:2048"),
+    "OpenSSL, an RSA intermediate": () => intermediate(EC, "-newkey rsa:2048"),
+    "OpenSSL, constrained to IPv4": () =>
+      intermediate(`${EC} -addext nameConstraints=permitted;IP:127.0.0.0/255.0.0.0`),
+    "OpenSSL, no key ID": () =>
+      openssl("ca", `${EC} -addext subjectKeyIdentifier=none -addext authorityKeyIdentifier=none`),
+    "OpenSSL, the root in tls.crt": () => ({
+      ...intermediate(EC),
+      "tls.crt": text("ca.crt") + text("root.crt"),
+      "ca.crt": "",
+    }),
+  };
+  for (const [name, make] of Object.entries(usable)) {
+    it(`moves a running cluster to a CA from ${name}`, async () => {
+      const { fixture, pass, read, give, leaf } = await runningCluster();
+      const ca = make();
+      assert.equal(await give(ca), "");
+      const oldClient = read("demo-client");
+      assert.equal(await pass(120_000), "");
+      assert.equal(leaf().issuer, describeCertificate(ca["tls.crt"]!).subject);
+      await call(read(STORE), oldClient);
+      await call(read(STORE), read("demo-client"));
+      await pass(60_000);
+      assert.deepEqual(fixture.writes, []);
+      // Go matches an issuer's name byte by byte.
+      writeFileSync(at("given.crt"), ca["tls.crt"]!);
+      const nameIn = (file: string, field: string) =>
+        String(
+          execFileSync("openssl", ["x509", "-in", at(file), "-noout", `-${field}`, "-nameopt", "dump_all,dump_der"]),
+        ).slice(field.length);
+      assert.equal(nameIn("store-tls.crt", "issuer"), nameIn("given.crt", "subject"));
+    });
+  }
+
+  const unusable: Record<string, [() => Data, RegExp]> = {
+    "the wrong root": [() => ({ ...intermediate(EC), "ca.crt": openssl("other", EC)["ca.crt"]! }), /CN=root/],
+    "too long a path": [() => intermediate(`${EC} -addext basicConstraints=CA:TRUE,pathlen:0`), /PATH_LENGTH/],
+    "name constraints": [
+      () => intermediate(`${EC} -addext nameConstraints=permitted;DNS:corp.test`),
+      /name constraints/,
+    ],
+    "no client authentication": [() => intermediate(EC, `${EC} -addext extendedKeyUsage=serverAuth`), /PURPOSE/],
+    "an Ed25519 key": [() => openssl("ca", "-newkey ed25519"), /RSA or ECDSA/],
+  };
+  for (const [name, [make, reason]] of Object.entries(unusable)) {
+    it(`reports a CA with ${name}, and keeps issuing from the old one`, async () => {
+      const { fixture, pass, give } = await runningCluster();
+      assert.match(await give(make()), reason);
+      assert.deepEqual(fixture.writes, []);
+      assert.match(await pass(120_000, { clusterDomain: "corp.test" }), reason);
+      assert.deepEqual(fixture.writes, [`apply secrets ${STORE}`]);
+    });
+  }
+
+  it("keeps a certificate whose replacement does not verify", async () => {
+    const { fixture, pass, give } = await runningCluster();
+    await give(intermediate(`${EC} -addext nameConstraints=excluded;DNS:corp.test`));
+    assert.equal(await pass(120_000), "");
+    assert.match(await pass(0, { clusterDomain: "corp.test" }), /svc\.corp\.test.*name constraints/);
+    assert.deepEqual(fixture.writes, []);
+  });
+
+  it("keeps the old CA when the new one becomes unusable during distribution", async () => {
+    const { fixture, pass, give } = await runningCluster();
+    await give(openssl("ca", EC));
+    await give({});
+    assert.match(await pass(120_000), /tls\.crt is missing/);
+    assert.deepEqual(fixture.writes, []);
+  });
+
+  it("replaces a certificate with the wrong authority key ID in one pass", async () => {
+    const { fixture, pass, read, give, leaf } = await runningCluster();
+    await give(intermediate(EC, `${EC} -addext subjectKeyIdentifier=0102`));
+    await pass(120_000);
+    const ca = { keyPem: text("ca.key"), certPem: openssl("ca", "-key ca.key")["tls.crt"]! };
+    const request = { ...leaf(), commonName: "demo-store-0", uri: leaf().uris[0]!, usages: "both" } as const;
+    const bad = await issue({ ...request, ca, validMs: 86_400_000, nowMs: Date.now(), rng: nodeRng });
+    fixture.edit(RESOURCES.secrets, STORE, { data: base64({ "tls.crt": bad.certPem, "tls.key": bad.keyPem }) });
+    await assert.rejects(call(read(STORE), read("demo-client")));
+    assert.equal(await pass(), "");
+    await call(read(STORE), read("demo-client"));
+  });
+
+  it("admits a P-384 client certificate on the native port", async () => {
+    const { pass, read, give } = await runningCluster();
+    await give(openssl("ca", EC));
+    await pass(120_000);
+    const [uri] = describeCertificate(read("demo-client")["tls.crt"]!).uris;
+    await call(
+      read(STORE),
+      openssl("me", `${EC} -addext basicConstraints=CA:FALSE -addext subjectAltName=URI:${uri!}`, "ca"),
+    );
+  });
+});

@@ -1,0 +1,246 @@
+/**
+ * Reconciles a cluster's certificate Secrets: runs the planner of ../../certificates and writes the result to the API
+ * server.
+ */
+import { RheaError } from "@rhea/common";
+import {
+  DEFAULT_CERTIFICATE_POLICY,
+  makeSecret,
+  planCertificates,
+  validateUserCa,
+} from "../../../certificates/index.js";
+import type {
+  CertificateInput,
+  CertificatePlan,
+  Expiries,
+  SecretContent,
+  SecretWrite,
+} from "../../../certificates/index.js";
+import { RESOURCES, type Secret } from "../../../kube/index.js";
+import type { Blocked } from "../../../plan/index.js";
+import {
+  USER_KEYS_ANNOTATION,
+  buildSecret,
+  caSecretName,
+  clientFiles,
+  clientSecretName,
+  labelsOf,
+  pdTrustSecretName,
+  secretTexts,
+  userSecretName,
+} from "../../../specs/index.js";
+import { isForeign, isOwnedByPredecessor, type ClusterObjects } from "../observe/cluster-objects.js";
+import { trustOfKeyspaces } from "../keyspaces/trust.js";
+import { desiredLeaves } from "./leaf-certificates.js";
+import type { ReconcileContext } from "../reconcile-context.js";
+import { retainableSecrets, withRetention } from "../execute/retention.js";
+import { pdTrustOf, externalTrustBundles } from "../observe/shared-pd.js";
+import { ensureObject } from "../execute/sync-objects.js";
+import { attempt } from "../execute/writer.js";
+
+/** The certificates' part of the cluster's status. */
+export interface CertificatesState extends Expiries {
+  /** What a change of the CA waits for. */
+  readonly rotation: string | undefined;
+}
+
+export interface CertificatesOutcome {
+  readonly state: CertificatesState | undefined;
+  readonly blocked: readonly Blocked[];
+}
+
+/** Create the CA, issue, and check that nothing is left. A rotation takes one step per reconcile. */
+const ROUNDS = 3;
+/** The poll interval for a user-provided CA, whose Secret is not watched. */
+const USER_CA_POLL_MS = 30_000;
+
+/**
+ * Reconciles the Secrets of the CA, the members and the clients. Without TLS there is only the client Secret, with
+ * addresses. Modes other than Reconcile only report the state.
+ */
+export async function syncCertificates(context: ReconcileContext): Promise<CertificatesOutcome> {
+  const { deps, objects, writer } = context;
+  const pdTrust = objects.desired.tls.isEnabled ? pdTrustOf(deps.caches, objects) : undefined;
+  const { state, blocked } = await syncOwnSecrets(context, pdTrust);
+  if (!pdTrust || context.plan.mode !== "Reconcile") return { state, blocked };
+  const name = pdTrustSecretName(objects.identity);
+  const wanted = buildSecret(objects.identity, name, { "ca.crt": pdTrust });
+  const refused = await attempt(name, () => ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
+  return { state, blocked: [...blocked, ...refused] };
+}
+
+/** `pdTrust` is set for a cluster that uses another cluster's PD: the CAs with which its clients verify that PD. */
+async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undefined): Promise<CertificatesOutcome> {
+  const { deps, reconcilerState, times, objects, writer } = context;
+  const { identity, desired } = objects;
+  const mayWrite = context.plan.mode === "Reconcile";
+  if (!desired.tls.isEnabled) {
+    if (!mayWrite) return { state: undefined, blocked: [] };
+    const name = clientSecretName(identity);
+    const wanted = buildSecret(identity, name, clientFiles(identity, false));
+    const blocked = await attempt(name, () =>
+      ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer),
+    );
+    return { state: undefined, blocked };
+  }
+  const userCa = await fetchUserCa(context);
+  const ofUsers = userSecretsOf(context);
+  const hasSecret = (name: string) => ofUsers.has(name);
+  const leaves = desiredLeaves(objects, context.observed, context.plan.actions, hasSecret, deps.settings.clusterDomain);
+  const wanted = leaves.map((leaf) => (leaf.usages === "client" ? { ...leaf, extraCas: pdTrust } : leaf));
+  const surplus = [...ofUsers].filter(([name]) => !wanted.some((leaf) => leaf.name === name));
+  const caName = caSecretName(identity);
+  const live = secretsOf(context, [caName, ...wanted.map(({ name }) => name)]);
+  const { "rheakv.io/rotate-ca": rotateCa, "rheakv.io/rotate-certificates": rotateCertificates } =
+    objects.object.metadata?.annotations ?? {};
+  const externalTrust = [...externalTrustBundles(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
+  const request = { caName, wanted, rotateCa, rotateCertificates, externalTrust };
+  const versions = [...live, ...surplus].map(([name, { metadata }]) => `${name}@${metadata?.resourceVersion ?? ""}`);
+  const cacheKey = JSON.stringify([versions, request, userCa?.content, desired.tls, identity.uid]);
+  const known = reconcilerState.certificates;
+  if (known?.cacheKey === cacheKey && known.plan.actions.length === 0 && times.wallMs < known.plan.nextMs)
+    return outcome(known.plan, objects);
+
+  const policy = { ...DEFAULT_CERTIFICATE_POLICY, leafValidMs: desired.tls.leafValidMs };
+  const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
+  const env = { nowMs: times.wallMs, policy, rng: deps.rng };
+  const decide = (userCaError?: string) => {
+    const existing = new Map([...contents].filter(([name]) => name !== caName));
+    return planCertificates({ ...request, ...env, userCa, userCaError, ca: contents.get(caName), leaves: existing });
+  };
+  let plan = decide();
+  const isChangingCa = plan.actions.some((action) => action.kind === "write-ca" && action.step !== "drop");
+  const validationError = isChangingCa ? await validateUserCa({ userCa, wanted }, env) : undefined;
+  if (validationError !== undefined) plan = decide(validationError);
+  if (!mayWrite) return outcome(plan, objects);
+  const refused: Blocked[] = [];
+  for (let round = 0; plan.actions.length > 0 && refused.length === 0 && round < ROUNDS; round++) {
+    for (const action of plan.actions) {
+      if (action.kind === "write-ca" && !live.has(action.name) && (await relabelIfUncached(context, action.name)))
+        return outcome(plan, objects);
+      const write = async () => {
+        const made = await makeSecret(action, env);
+        await writeSecret(context, made, live.get(action.name));
+        contents.set(made.name, made);
+        const { key: cluster } = objects;
+        deps.logger.log("info", "certificate written", { cluster, secret: made.name, reason: action.reason });
+      };
+      refused.push(...(await attempt(action.name, write)));
+    }
+    plan = decide(validationError);
+  }
+  for (const { name } of wanted.filter(({ usages }) => usages === "client"))
+    refused.push(...(await attempt(name, () => syncClientFiles(context, name, live.get(name), contents.get(name)))));
+  for (const [name, secret] of surplus)
+    refused.push(...(await attempt(name, () => writer.remove(RESOURCES.secrets, secret))));
+  if (refused.length === 0) reconcilerState.certificates = { cacheKey, plan };
+  const { state, blocked } = outcome(plan, objects);
+  return { state, blocked: [...blocked, ...refused] };
+}
+
+function secretsOf(
+  { deps: { caches }, objects: { identity } }: ReconcileContext,
+  names: readonly string[],
+): Map<string, Secret> {
+  return new Map(
+    names.flatMap((name) => {
+      const secret = caches.secrets.store.get(`${identity.namespace}/${name}`);
+      return secret === undefined || isOwnedByPredecessor(secret, identity.uid) ? [] : [[name, secret] as const];
+    }),
+  );
+}
+
+function userSecretsOf({ deps: { caches }, objects }: ReconcileContext): Map<string, Secret> {
+  const found = new Map(retainableSecrets(caches, objects).map((secret) => [secret.metadata?.name ?? "", secret]));
+  found.delete(caSecretName(objects.identity));
+  return found;
+}
+
+/** Has only the operator's own state among the annotations, because they are written back. */
+function contentOf(secret: Pick<Secret, "data" | "metadata">): SecretContent {
+  const annotations = Object.entries(secret.metadata?.annotations ?? {}).filter(
+    ([each]) => each.startsWith("rheakv.io/") && each !== USER_KEYS_ANNOTATION,
+  );
+  return { data: secretTexts(secret), annotations: Object.fromEntries(annotations) };
+}
+
+async function writeSecret(
+  { objects, writer }: ReconcileContext,
+  { name, data, annotations }: SecretWrite,
+  live: Secret | undefined,
+): Promise<void> {
+  const { identity } = objects;
+  const isClient = name === clientSecretName(identity) || name.startsWith(userSecretName(identity, ""));
+  const all = isClient ? { ...data, ...clientFiles(identity, true) } : data;
+  const secret = withRetention(objects, buildSecret(identity, name, all, annotations));
+  const resourceVersion = live?.metadata?.resourceVersion;
+  // All trust depends on the CA, so its write is conditional on the resourceVersion.
+  const isAuthority = name === caSecretName(identity) && resourceVersion !== undefined;
+  await writer.apply(
+    RESOURCES.secrets,
+    isAuthority ? { ...secret, metadata: { ...secret.metadata, resourceVersion } } : secret,
+  );
+}
+
+/** The addresses beside the certificate may have to change while the certificate stays. */
+async function syncClientFiles(
+  { objects, writer }: ReconcileContext,
+  name: string,
+  secret: Secret | undefined,
+  content: SecretContent | undefined,
+): Promise<void> {
+  if (secret === undefined || content === undefined) return; // just made, or not to be made
+  const { identity } = objects;
+  const { "ca.crt": ca = "", "tls.crt": cert = "", "tls.key": key = "" } = content.data;
+  const data = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, ...clientFiles(identity, true) };
+  const wanted = withRetention(objects, buildSecret(identity, name, data, content.annotations));
+  await ensureObject(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
+}
+
+/**
+ * Relabels a CA Secret that lost its labels and so left the cache. It must not be mistaken for missing and replaced.
+ */
+async function relabelIfUncached(
+  { deps: { kube }, objects: { identity }, writer }: ReconcileContext,
+  name: string,
+): Promise<boolean> {
+  const live = await kube.find(RESOURCES.secrets, { namespace: identity.namespace, name });
+  if (live === undefined || isOwnedByPredecessor(live, identity.uid) || isForeign(live, identity.name)) return false;
+  const labels = labelsOf(identity);
+  await writer.patch(RESOURCES.secrets, live, { metadata: { labels } });
+  return true;
+}
+
+async function fetchUserCa({
+  deps: { kube },
+  reconcilerState,
+  times: { nowMs },
+  objects,
+}: ReconcileContext): Promise<CertificateInput["userCa"]> {
+  const { identity, desired } = objects;
+  const name = desired.tls.issuerSecret;
+  if (name === undefined) return undefined;
+  const known = reconcilerState.userCa;
+  if (known?.name === name && nowMs - known.atMs < USER_CA_POLL_MS) return known;
+  try {
+    const secret = await kube.find(RESOURCES.secrets, { namespace: identity.namespace, name });
+    reconcilerState.userCa = { name, content: secret === undefined ? undefined : contentOf(secret), atMs: nowMs };
+    return reconcilerState.userCa;
+  } catch (error) {
+    if (known?.name === name) return known; // it was good a moment ago
+    throw RheaError.from(error);
+  }
+}
+
+const ROTATIONS: Partial<Record<CertificatePlan["phase"], string>> = {
+  distributing: "a new CA is being distributed to all processes and clients before it is used",
+  replacing: "certificates are signed by the new CA; the old one stays trusted for a while",
+};
+
+function outcome(plan: CertificatePlan, { identity }: ClusterObjects): CertificatesOutcome {
+  const { caExpiresMs, nextExpiryMs, phase, blocked } = plan;
+  return {
+    state: { caExpiresMs, nextExpiryMs, rotation: ROTATIONS[phase] },
+    blocked: blocked === undefined ? [] : [{ object: caSecretName(identity), reason: blocked }],
+  };
+}

@@ -1,0 +1,60 @@
+/** Holds back the controller of a watched namespace that is deleted, and with it the operator's Role there. */
+import { RheaError } from "@rhea/common";
+import { delay } from "../../../kube/index.js";
+import type { ClusterController, ClusterControllerOptions } from "../controller.js";
+import { CLUSTERS } from "../deps.js";
+
+const RETRY_MS = 5_000;
+const ADVICE =
+  "it does not exist, or the operator has no Role in it. Remove it from watchNamespaces, or create it and apply the chart again";
+
+export interface NamespaceController extends ClusterController {
+  /** The API server denies access to the namespace, so the controller has not started. */
+  readonly isForbidden?: boolean;
+}
+
+/** Starts `controller` once its namespace can be read, and says once why it cannot. */
+export function whenAccessible(
+  { kube, scheduler, logger, namespace }: ClusterControllerOptions,
+  controller: ClusterController,
+): NamespaceController {
+  if (namespace === undefined) return controller;
+  const closing = new AbortController();
+  const { signal } = closing;
+  const failures = new Set<string>();
+  const canList = async (): Promise<boolean> => {
+    try {
+      await kube.list(CLUSTERS, { namespace, signal });
+      failures.clear();
+      return true;
+    } catch (thrown) {
+      if (signal.aborted) throw thrown;
+      const { code, message } = RheaError.from(thrown);
+      const why = code === "KUBE_FORBIDDEN" ? ADVICE : "its RheaClusters cannot be listed yet";
+      if (!failures.has(code)) logger.log("warn", `namespace ${namespace} is not served: ${why}`, { error: message });
+      failures.add(code);
+      return false;
+    }
+  };
+  return {
+    caches: controller.caches,
+    get hasSynced() {
+      return controller.hasSynced;
+    },
+    get isForbidden() {
+      return failures.has("KUBE_FORBIDDEN");
+    },
+    async start() {
+      try {
+        while (!(await canList())) await delay(scheduler, RETRY_MS, signal);
+      } catch (error) {
+        if (!signal.aborted) throw error;
+      }
+      if (!signal.aborted) await controller.start();
+    },
+    close() {
+      closing.abort();
+      return controller.close();
+    },
+  };
+}

@@ -7,6 +7,8 @@ import { marked } from "marked";
 
 /** A page named in plain text by its path from the repository's root, possibly after some `../`. */
 const NAMED_PAGE = /(?<![\w./-])(?:\.\.\/)*(docs\/[\w./-]+\.md(?:#[\w-]+)?)/g;
+/** A link to a TypeScript file whose text is a name in that file. */
+const NAMED_SYMBOL = /\[`(\w+)`\]\(([\w./-]+\.ts)\)/g;
 const EXTERNAL = /^(?:[a-z][a-z\d+.-]*:|\/\/)/i;
 
 /**
@@ -76,11 +78,20 @@ export function brokenLinks(root, files, checked = files) {
       : `${target} has no such heading`;
   };
 
+  const missingName = (/** @type {string} */ file, /** @type {string} */ link) => {
+    if (!pages.has(file) || !link.endsWith(".ts")) return undefined;
+    const names = [...read(file).matchAll(NAMED_SYMBOL)].filter(([, , path]) => path === link).map(([, name]) => name);
+    const missing = names.find(
+      (name) => !new RegExp(`\\b${name}\\b`).test(read(posix.join(posix.dirname(file), link))),
+    );
+    return missing && `it has no ${missing}`;
+  };
+
   return checked.flatMap((file) => {
     const text = read(file);
     const links = pages.get(file)?.links ?? [...text.matchAll(NAMED_PAGE)].map(([, page = ""]) => page);
     return [...new Set(links)].flatMap((link) => {
-      const problem = EXTERNAL.test(link) ? undefined : problemOf(file, link);
+      const problem = EXTERNAL.test(link) ? undefined : (problemOf(file, link) ?? missingName(file, link));
       if (problem === undefined) return [];
       const offset = text.indexOf(text.includes(`(${link})`) ? `(${link})` : link);
       const line = text.substring(0, offset).split("\n").length;

@@ -45,6 +45,12 @@ describe("link check", () => {
     ]);
   });
 
+  it("reports a name that the linked source file lacks", () => {
+    assert.deepEqual(check({ "a.md": "[`plan`](b.ts) [`scale`](b.ts)", "b.ts": "function plan() { scaleIn(); }" }), [
+      "a.md:1: b.ts: it has no scale",
+    ]);
+  });
+
   it("reports a missing page that source code names", () => {
     const source = `// See ${DOCS}/a.md#top, https://x.example/${DOCS}/c.md.\nread("../${DOCS}/b.md");`;
     assert.deepEqual(check({ "src/a.ts": source, [`${DOCS}/a.md`]: "# Top" }), [

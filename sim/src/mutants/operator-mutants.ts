@@ -8,7 +8,7 @@ const PD_VIEW = "operator/src/platforms/pd-view.ts";
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
   {
     name: "writesSpec",
-    file: `${KUBERNETES}/reconcile.ts`,
+    file: `${KUBERNETES}/status/write-status.ts`,
     find: 'rememberWrite(reconcilerState, "cluster", status, times.nowMs);',
     replace: 'await deps.kube.mergePatch(CLUSTERS, { name, namespace }, { spec: { mode: "Reconcile" } });',
     breaks: "the operator writes a default into the spec",

@@ -7,7 +7,8 @@ import { CLUSTER_ID_ANNOTATION, buildNetworkPolicy, buildStorePod, labelsOf } fr
 import { gatherObjects } from "../observe/cluster-objects.js";
 import { CLUSTERS } from "../deps.js";
 import { ReconcilerState } from "../reconciler-state.js";
-import { SHARED_PD_FINALIZER, observeSharedPd, externalTrustBundles } from "../observe/shared-pd.js";
+import { SHARED_PD_FINALIZER } from "../observe/guests-of.js";
+import { observeSharedPd, externalTrustBundles } from "../observe/shared-pd.js";
 import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { makeFixture } from "../testing/platform-fixture.js";
 

@@ -9,9 +9,9 @@ import type { Blocked } from "../../../plan/index.js";
 import { caSecretName, annotatedClusterId } from "../../../specs/index.js";
 import { gatherObjects, isOwnedByPredecessor, type ClusterObjects } from "../observe/cluster-objects.js";
 import { CLUSTERS, type PlatformDeps, type RheaClusterObject } from "../deps.js";
-import { nameOf } from "../observe/guests-of.js";
+import { SHARED_PD_FINALIZER, nameOf } from "../observe/guests-of.js";
 import type { ReconcilerState, GuestRegistration } from "../reconciler-state.js";
-import { SHARED_PD_FINALIZER, authoritiesOf } from "../observe/shared-pd.js";
+import { authoritiesOf } from "../observe/shared-pd.js";
 import { attempt, type Writer } from "./writer.js";
 
 const CALL = { timeoutMs: 1_500 } as const;

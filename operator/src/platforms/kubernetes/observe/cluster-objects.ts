@@ -13,7 +13,7 @@ import {
 } from "../../../specs/index.js";
 import { clusterIdOf } from "./cluster-id.js";
 import type { Caches, OperatorSettings, RheaClusterObject, RheaStoreObject } from "../deps.js";
-import { guestsOf } from "./guests-of.js";
+import { SHARED_PD_FINALIZER, guestsOf } from "./guests-of.js";
 
 /**
  * A snapshot of one RheaCluster and its objects from the informer caches, taken for each reconcile. The Kubernetes
@@ -73,6 +73,16 @@ export function isForeign({ metadata }: KubeObject, clusterName: string): boolea
 export function isForeignClaim(claim: KubeObject, clusterName: string): boolean {
   const { annotations, namespace = "" } = claim.metadata ?? {};
   return isForeign(claim, clusterName) && annotations?.[CLUSTER_KEY_ANNOTATION] !== `${namespace}/${clusterName}`;
+}
+
+/** The cached RheaCluster, unless it is deleted and no guest needs its PD. */
+export function liveCluster(
+  { rheaclusters }: Pick<Caches, "rheaclusters">,
+  key: string,
+): RheaClusterObject | undefined {
+  const object = rheaclusters.store.get(key);
+  const { deletionTimestamp, finalizers = [] } = object?.metadata ?? {};
+  return deletionTimestamp === undefined || finalizers.includes(SHARED_PD_FINALIZER) ? object : undefined;
 }
 
 /** Gathers the objects of a cluster by their labels. */

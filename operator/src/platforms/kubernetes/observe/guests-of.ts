@@ -4,6 +4,9 @@
  */
 import type { Caches, RheaClusterObject } from "../deps.js";
 
+/** On a host while it has guests: its PD outlives its deletion until they are gone. */
+export const SHARED_PD_FINALIZER = "rheakv.io/shared-pd";
+
 const hasTls = ({ spec }: RheaClusterObject): boolean => spec.tls?.enabled ?? true;
 export const nameOf = ({ metadata }: RheaClusterObject): string => metadata?.name ?? "";
 

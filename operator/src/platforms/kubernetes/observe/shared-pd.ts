@@ -9,9 +9,6 @@ import type { Caches, PlatformDeps } from "../deps.js";
 import { incompatibilityOf, nameOf } from "./guests-of.js";
 import type { GuestRegistration } from "../reconciler-state.js";
 
-/** On a host while it has guests: its PD outlives its deletion until they are gone. */
-export const SHARED_PD_FINALIZER = "rheakv.io/shared-pd";
-
 type Deps = Pick<PlatformDeps, "caches" | "reconcilerStates">;
 
 /** What the plan has to know of a shared PD. */

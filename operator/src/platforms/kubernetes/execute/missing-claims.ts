@@ -1,11 +1,11 @@
 import { RESOURCES } from "../../../kube/index.js";
 import type { Observed } from "../../../plan/index.js";
 import { claimName, labelsOf, type Component } from "../../../specs/index.js";
-import { isForeignClaim, type ClusterObjects } from "./cluster-objects.js";
+import { isForeignClaim, type ClusterObjects } from "../observe/cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
-import { volumesOf } from "./member-volumes.js";
+import { volumesOf } from "../observe/member-volumes.js";
 import { isSubset } from "../subset.js";
-import type { Writer } from "../execute/writer.js";
+import type { Writer } from "./writer.js";
 
 /**
  * Checks with the API server that claims missing from the cache are really gone, before the plan treats them as lost

@@ -1,0 +1,51 @@
+/** The first phase of a reconcile. It writes nothing. */
+import type { Blocked } from "../../../plan/index.js";
+import type { PlatformDeps } from "../deps.js";
+import type { ReconcileContext } from "../reconcile-context.js";
+import { ReconcilerState } from "../reconciler-state.js";
+import type { Requeue } from "../requeue.js";
+import { readClocks } from "../times.js";
+import { gatherObjects, liveCluster, type ClusterObjects } from "./cluster-objects.js";
+import { observe } from "./observe.js";
+import { detectDeletedPods, observeAdministrator, pollPd } from "./pd-connection.js";
+import { observeSharedPd } from "./shared-pd.js";
+import { checkTemplates, pauseRollout, reportTemplates } from "./template-check.js";
+
+export interface Observation extends Pick<ReconcileContext, "reconcilerState" | "times" | "objects" | "observed"> {
+  /** The pod settings that failed their dry run. */
+  readonly refused: readonly Blocked[];
+}
+
+/**
+ * Polls the placement driver (PD), and then reads the caches again, which may have changed meanwhile. It requeues if
+ * the two no longer fit together.
+ */
+export async function observeCluster(deps: PlatformDeps, before: ClusterObjects): Promise<Observation | Requeue> {
+  const { caches, clock, settings } = deps;
+  const reconcilerState = stateOf(deps, before);
+  const templates = await checkTemplates(deps, before);
+  const view = await pollPd(deps, before, reconcilerState);
+  const object = liveCluster(caches, before.key);
+  if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
+  // The dry run above checked the pod templates of the earlier generation only.
+  if (object.metadata.generation !== before.object.metadata?.generation) return { requeueAfterMs: 0 };
+  const times = readClocks(clock);
+  const objects = pauseRollout(gatherObjects(before.key, object, caches, settings), templates);
+  if (detectDeletedPods(objects, reconcilerState)) return { requeueAfterMs: 0 };
+  const observed = {
+    ...observe(deps, objects, reconcilerState, view, times),
+    ...observeSharedPd(deps, objects),
+    ...observeAdministrator(deps, objects),
+  };
+  deps.metrics?.recordPd(objects.identity, observed, objects.desired.suspend);
+  return { reconcilerState, times, objects, observed, refused: reportTemplates(templates, observed) };
+}
+
+function stateOf({ reconcilerStates }: PlatformDeps, { key, identity }: ClusterObjects): ReconcilerState {
+  const known = reconcilerStates.get(key);
+  if (known?.uid === identity.uid) return known;
+  known?.dropPd();
+  const fresh = new ReconcilerState(identity.uid);
+  reconcilerStates.set(key, fresh);
+  return fresh;
+}

@@ -22,7 +22,7 @@ export async function withDualStack<C extends Readonly<Record<string, unknown>>>
 
 /** Given no host, Node listens on :: if it can, and otherwise on 0.0.0.0. */
 async function canListenOnIpv6(): Promise<boolean> {
-  const server = createServer().listen(0);
+  const server = createServer().listen({ port: 0, exclusive: true });
   await once(server, "listening");
   const bound = server.address();
   server.close();

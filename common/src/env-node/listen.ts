@@ -3,7 +3,7 @@ import { RheaError } from "../errors.js";
 
 /**
  * Listens on host:port, and returns that with the port that was bound. Throws UNAVAILABLE, with `what` as the subject
- * of its message.
+ * of its message. The port is this process's own: workers of `node:cluster` would otherwise share it.
  */
 export async function listenOn(server: Server, address: string, what: string): Promise<string> {
   const split = address.lastIndexOf(":");
@@ -13,7 +13,8 @@ export async function listenOn(server: Server, address: string, what: string): P
       const message = `${what} cannot listen on ${address}: ${cause.message}: choose another address`;
       reject(new RheaError("UNAVAILABLE", message, { cause }));
     });
-    server.listen(Number(address.slice(split + 1)), host.replace(/^\[|\]$/g, ""), resolve);
+    const port = Number(address.slice(split + 1));
+    server.listen({ port, host: host.replace(/^\[|\]$/g, ""), exclusive: true }, resolve);
   });
   const bound = server.address();
   return `${host}:${typeof bound === "object" && bound !== null ? bound.port : 0}`;

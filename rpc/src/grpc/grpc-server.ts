@@ -37,6 +37,7 @@ import { ServerSecurity } from "../internals/grpc-credentials.js";
 import { listenersOf, streamOf } from "../internals/grpc-js.js";
 import { beforeDestroy } from "../internals/node-streams.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
+import { TcpListeners } from "./tcp-listeners.js";
 import { GuestTrust, chainsTo } from "../auth/guest-trust.js";
 import { throttleTlsReads } from "../tls/read-throttle.js";
 import { checkServerIdentity } from "../tls/server-identity.js";
@@ -111,6 +112,8 @@ export class GrpcServer implements RpcServer {
   readonly #onEnded = (owner: string, why: string): void =>
     this.#options.logger.log("warn", "ended a connection", { owner, why });
   readonly #windows = new ReceiveWindows(this.#onEnded);
+  readonly #listeners = new TcpListeners();
+  #injector: grpc.ConnectionInjector | undefined;
   #openCalls = 0;
   /** Set during shutdown. */
   #onIdle: (() => void) | undefined;
@@ -331,52 +334,50 @@ export class GrpcServer implements RpcServer {
   }
 
   listen(address: string): Promise<string> {
-    return new Promise((resolve, reject) => {
-      this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
-        for (const listener of listenersOf(this.#server)) {
-          const { source } = this.#options;
-          if (source !== undefined) {
-            throttleTlsReads(listener, {
-              trusted: () => [...source.material.trusted, ...this.#guests.all()],
-              ownerOf: (socket) => readAccountOf(this.#verifiedIdentity(socket), source.material.owner),
-              onRefused: (remote, why) => {
-                this.#options.logger.log("warn", "refused a handshake", { remote, why });
-                this.#auditRefusal(
-                  { user: "", address: auditAddressOf({ remoteAddress: remote }) },
-                  "connect",
-                  "PERMISSION_DENIED",
-                );
-              },
-              onEnded: this.#onEnded,
-            });
-          }
-          this.#connections.watch(listener);
-          listener.on("session", (session: Http2Session) => this.#monitorKeepalive(session));
-          limitCalls(
-            listener,
-            (session) => {
-              const caller = this.#sessionIdentity(session);
-              return caller === undefined || caller instanceof RheaError
-                ? (session.socket.remoteAddress ?? "")
-                : callerUri(caller);
-            },
-            this.#onEnded,
-            (session) => this.#connections.socketOf(session.socket),
-          );
-          listener.prependListener("stream", (stream: Http2Stream) => this.#windows.track(stream));
-        }
-        if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);
-        else reject(new RheaError("UNAVAILABLE", `cannot listen on ${address}: ${error.message}`, { cause: error }));
-      });
-    });
+    const injector = (this.#injector ??= this.#createInjector());
+    return this.#listeners.listen(address, (socket) => injector.injectConnection(socket));
+  }
+
+  /** Creates the HTTP/2 server behind the listening sockets, with its limits. */
+  #createInjector(): grpc.ConnectionInjector {
+    const injector = this.#server.createConnectionInjector(this.#security ?? grpc.ServerCredentials.createInsecure());
+    for (const listener of listenersOf(this.#server)) {
+      const { source } = this.#options;
+      if (source !== undefined) {
+        throttleTlsReads(listener, {
+          trusted: () => [...source.material.trusted, ...this.#guests.all()],
+          ownerOf: (socket) => readAccountOf(this.#verifiedIdentity(socket), source.material.owner),
+          onRefused: (remote, why) => {
+            this.#options.logger.log("warn", "refused a handshake", { remote, why });
+            this.#auditRefusal(
+              { user: "", address: auditAddressOf({ remoteAddress: remote }) },
+              "connect",
+              "PERMISSION_DENIED",
+            );
+          },
+          onEnded: this.#onEnded,
+        });
+      }
+      this.#connections.watch(listener);
+      listener.on("session", (session: Http2Session) => this.#monitorKeepalive(session));
+      limitCalls(
+        listener,
+        (session) => {
+          const caller = this.#sessionIdentity(session);
+          return caller === undefined || caller instanceof RheaError
+            ? (session.socket.remoteAddress ?? "")
+            : callerUri(caller);
+        },
+        this.#onEnded,
+        (session) => this.#connections.socketOf(session.socket),
+      );
+      listener.prependListener("stream", (stream: Http2Stream) => this.#windows.track(stream));
+    }
+    return injector;
   }
 
   async close(graceMs: number): Promise<void> {
-    const closed = new Promise<void>((resolve) => {
-      this.#server.tryShutdown(() => {
-        resolve();
-      });
-    });
+    const closed = Promise.all([this.#listeners.close(), new Promise((resolve) => this.#server.tryShutdown(resolve))]);
     if (this.#openCalls > 0) {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, graceMs);

@@ -12,7 +12,7 @@ export function streamOf(call: grpc.ServerDuplexStream<Buffer, Buffer>): ServerH
 }
 
 /**
- * The HTTP/2 servers behind a bound server. The public API has no events for handshakes or sessions, which the limits
+ * The HTTP/2 servers behind a gRPC server. The public API has no events for handshakes or sessions, which the limits
  * need.
  */
 export function listenersOf(server: grpc.Server): Iterable<Server> {

@@ -16,7 +16,14 @@ import type { FastFailover } from "./elections/fast-failover.js";
 import type { AwaitedAppend, GroupHost, GroupLifecycleHost } from "./group-host.js";
 import { Group } from "./group.js";
 import type { HostLoop } from "./host-loop.js";
-import { appliedAtStart, deferredStart, createdRecords, defaultStart, whyAppliedDoesNotFit } from "./lifecycle.js";
+import {
+  appliedAtStart,
+  deferredStart,
+  createdRecords,
+  defaultStart,
+  requireDistinctPeers,
+  whyAppliedDoesNotFit,
+} from "./lifecycle.js";
 import { NodeHandle } from "./node-handle.js";
 import type { Quiescer } from "./quiesce/quiescer.js";
 import { resolveSnapshotOptions } from "./saved-snapshots/snapshot-options.js";
@@ -62,6 +69,7 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
     const { options, loop, quiescer, failover, staleDisk, appends, groups, host } = this.#deps;
     const { groupId, peerId, campaignAtOnce = false } = given;
     if (groups.has(groupId)) throw new RheaError("ALREADY_EXISTS", `group ${groupId} is already running here`);
+    requireDistinctPeers(given, options.storeId);
     const snapshots = resolveSnapshotOptions(given);
     const { lifecycle } = options.log.group(groupId) ?? {};
     const created = createdRecords(lifecycle, groupId, peerId, start ?? defaultStart(given));

@@ -275,7 +275,7 @@ export interface RaftHost {
    * stands for 1 then.
    * @throws RheaError CORRUPTION for a peer marked corrupt or an applied index that the log does not reach;
    *   ALREADY_EXISTS when the group runs or has another peer here; OPERATION_REFUSED for a peer id at or below a
-   *   destroyed one.
+   *   destroyed one; INVALID_ARGUMENT if a peer id repeats, or `peers` has this peer on another store.
    */
   createGroup(options: GroupOptions, start?: { readonly index: number; readonly term: number }): RaftNode;
   /** Returns a group's peer in this process, undefined if there is none. */

@@ -97,6 +97,32 @@ describe("raft host: who leads, who is told", () => {
     for (const groupId of groups) equal((await cluster.elected(groupId, cluster.store(2))).storeId, 1);
   });
 
+  it("a peer of a higher priority that returns leads only after a transfer", async () => {
+    await cluster.start(3, []);
+    cluster.addGroup(21, peersWith(21, [80, 100, 0]));
+    cluster.store(2).kill();
+    equal((await cluster.elected(21)).storeId, 1);
+    await cluster.store(2).open();
+    await cluster.time.advance(10_000);
+    equal(cluster.leader(21)?.storeId, 1);
+    await cluster.succeed(cluster.store(1).node(21).transferLeadershipTo(212));
+    equal((await cluster.elected(21)).storeId, 2);
+  });
+
+  it("a majority in which only a peer of priority 0 has the whole log elects it when it is told to campaign", async () => {
+    await cluster.start(3, []);
+    cluster.addGroup(21, peersWith(21, [80, 100, 0]));
+    await cluster.write("one", cluster.stores, 21);
+    cluster.store(1).kill();
+    await cluster.write("two", cluster.others(cluster.store(1)), 21);
+    cluster.store(2).kill();
+    await cluster.store(1).open();
+    await cluster.time.advance(20_000);
+    equal(cluster.leader(21), undefined);
+    cluster.store(3).node(21).campaign();
+    equal((await cluster.elected(21)).storeId, 3);
+  });
+
   it("leaders of quiesced groups are transferred too when the disk of their process does not answer", async () => {
     await cluster.start(3, [7, 8]);
     for (const groupId of [7, 8]) await cluster.write("one", cluster.stores, groupId);

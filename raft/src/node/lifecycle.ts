@@ -6,6 +6,7 @@ import { RheaError } from "@rhea/common";
 import type { PeerId } from "../core/types.js";
 import type { GroupLifecycle, GroupLog, LogRecord } from "../log/api.js";
 import type { GroupOptions } from "./api.js";
+import { repeatedId } from "./members/peer-ids.js";
 
 export interface LogStart {
   readonly index: number;
@@ -18,6 +19,21 @@ export interface LogStart {
  * index 1 when it decides that a log was never truncated.
  */
 const DEFAULT_START: LogStart = { index: 1, term: 1 };
+
+/**
+ * Refuses members that would make several processes act as one peer, each with a quorum of its own.
+ * @throws RheaError INVALID_ARGUMENT
+ */
+export function requireDistinctPeers({ groupId, peerId, peers, confState }: GroupOptions, storeId: number): void {
+  const refuse = (why: string): RheaError =>
+    new RheaError("INVALID_ARGUMENT", `group ${groupId}: ${why}: each member needs its own peer ID`);
+  const repeated =
+    repeatedId(peers.map((peer) => peer.peerId)) ?? repeatedId([...confState.voters, ...confState.learners]);
+  if (repeated !== undefined) throw refuse(`peer ${repeated} is named twice`);
+  const listedOn = peers.find((peer) => peer.peerId === peerId)?.storeId ?? 0;
+  if (listedOn !== 0 && listedOn !== storeId)
+    throw refuse(`peer ${peerId} is to run on store ${storeId}, but is listed on store ${listedOn}`);
+}
 
 /** Returns the position after which a new peer's log begins, unless its creator says otherwise. */
 export function defaultStart({ confState, stateMachine }: GroupOptions): LogStart {

@@ -8,6 +8,7 @@ import { readUserLog } from "./clients/user-log.js";
 import type { Group } from "./group.js";
 import { describeNode, nodeMetrics } from "./reports/node-report.js";
 import * as goals from "./members/conf-goals.js";
+import { identify, identifyAll } from "./members/peer-ids.js";
 
 export class NodeHandle implements RaftNode {
   readonly groupId: number;
@@ -105,7 +106,7 @@ export class NodeHandle implements RaftNode {
   }
 
   addPeer(peer: PeerInfo, options?: ChangeOptions): Promise<void> {
-    return this.group.admin.change((present) => goals.addPeerGoal(present, peer), options);
+    return this.group.admin.change((present) => goals.addPeerGoal(present, identify(present.members, peer)), options);
   }
 
   removePeer(peerId: PeerId): Promise<void> {
@@ -113,15 +114,18 @@ export class NodeHandle implements RaftNode {
   }
 
   changePeers(peers: readonly PeerInfo[], options?: ChangeOptions): Promise<void> {
-    return this.group.admin.change((present) => goals.changePeersGoal(present, peers), options);
+    return this.group.admin.change(
+      (present) => goals.changePeersGoal(present, identifyAll(present.members, peers)),
+      options,
+    );
   }
 
   resetPeers(peers: readonly PeerInfo[]): Promise<void> {
-    return this.group.admin.resetPeers(peers);
+    return this.group.admin.resetPeers(identifyAll(this.listPeers(), peers));
   }
 
   addLearners(peers: readonly PeerInfo[]): Promise<void> {
-    return this.group.admin.change((present) => goals.addLearnersGoal(present, peers));
+    return this.group.admin.change((present) => goals.addLearnersGoal(present, identifyAll(present.members, peers)));
   }
 
   removeLearners(peerIds: readonly PeerId[]): Promise<void> {
@@ -129,7 +133,7 @@ export class NodeHandle implements RaftNode {
   }
 
   resetLearners(peers: readonly PeerInfo[]): Promise<void> {
-    return this.group.admin.change((present) => goals.resetLearnersGoal(present, peers));
+    return this.group.admin.change((present) => goals.resetLearnersGoal(present, identifyAll(present.members, peers)));
   }
 
   learnerToFollower(peerId: PeerId, options?: ChangeOptions): Promise<void> {

@@ -7,6 +7,7 @@ import { RaftMethods } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import { STORE_CONFIG } from "./config.js";
+import { parseFakePd } from "./fake-pd.js";
 import { startStore } from "./start-store.js";
 
 describe("a store with a fake PD and a cluster key, whose peer has never answered", function () {
@@ -49,5 +50,18 @@ describe("a store with a fake PD and a cluster key, whose peer has never answere
 
   it("takes it with --insecure, for an upgrade from stores that have no key", async () => {
     assert.equal(await refusesRaft("--insecure"), false);
+  });
+});
+
+describe("the file of a fake PD", () => {
+  const parse = (...voters: (readonly [number, number])[]) => {
+    const regions = [{ regionId: 2, voters: voters.map(([peerId, storeId]) => ({ peerId, storeId })) }];
+    return parseFakePd("pd.json", JSON.stringify({ stores: [], regions }));
+  };
+
+  it("refuses voters that share a peer ID or a store", () => {
+    assert.equal(parse([1, 1], [2, 2]).regions[0]?.voters.length, 2);
+    assert.throws(() => parse([1, 1], [1, 2]), { code: "INVALID_CONFIG", message: /voters has a peerId twice/ });
+    assert.throws(() => parse([1, 1], [2, 1]), { code: "INVALID_CONFIG", message: /voters has a storeId twice/ });
   });
 });

@@ -82,8 +82,19 @@ export function parseFakePd(file: string, text: string): FakePd {
       }),
     };
   });
+  requireDistinctVoters(regions, fail);
   const initialState = top["initialState"] ?? "new";
   if (initialState !== "new" && initialState !== "existing")
     return fail('initialState is neither "new" nor "existing"');
   return { clusterId: id(top["clusterId"] ?? 1, "clusterId"), stores, regions, initialState };
+}
+
+/** Stores that share a peer ID would each be a quorum of their own. */
+function requireDistinctVoters(regions: readonly InitialRegion[], fail: (what: string) => never): void {
+  for (const [i, { voters }] of regions.entries()) {
+    for (const key of ["peerId", "storeId"] as const) {
+      if (new Set(voters.map((voter) => voter[key])).size < voters.length)
+        fail(`regions[${i}].voters has a ${key} twice: each voter needs its own`);
+    }
+  }
 }

@@ -10,6 +10,7 @@ import { CliMethods, type CliPeer, type CliRequest, type CliResponseInit } from 
 import type { ChangeOptions, GroupDescription, PeerInfo, RaftNode } from "../api.js";
 import { findMember } from "./conf-plan.js";
 import { peerFromWire, peerToWire } from "./membership.js";
+import { identify } from "./peer-ids.js";
 import { notLeader } from "../node-errors.js";
 
 /** What the service needs of its host. */
@@ -183,10 +184,10 @@ function requireStoreId(peer: PeerInfo): PeerInfo {
   throw new RheaError("INVALID_ARGUMENT", `peer ${peer.peerId} (${peer.address ?? "no address"}) needs a store id`);
 }
 
-/** The member that a peer names by its id, else its store, else its address. */
+/** The member that a peer names. See {@link identify} for a peer whose ID and address disagree. */
 function memberOf(node: RaftNode, peer: PeerInfo): PeerInfo | undefined {
   const members = node.listPeers();
-  if (peer.peerId !== 0 || peer.storeId !== 0) return findMember(members, peer);
+  if (peer.peerId !== 0 || peer.storeId !== 0) return findMember(members, identify(members, peer));
   return members.find(({ address }) => address === peer.address);
 }
 
@@ -211,6 +212,7 @@ function requireLeader(node: RaftNode): void {
 /** Refuses what is meant for another peer of the group than the one that is here. */
 function requireThisPeer(node: RaftNode, { peer }: CliRequest): void {
   if (peer === null || peer.peerId === 0 || peer.peerId === node.peerId) return;
+  if (memberOf(node, peerFromWire(peer))?.peerId === node.peerId) return;
   const message = `group ${node.groupId}: peer ${node.peerId} is here, not peer ${peer.peerId}: ask its own process`;
   throw new RheaError("NOT_FOUND", message, { details: { regionId: node.groupId } });
 }

@@ -10,8 +10,8 @@ import type { PeerInfo } from "../api.js";
 import { encodeChangeContext } from "./change-context.js";
 
 /**
- * Peer IDs that a leader assigns are above this number, so that they never reuse the IDs 1, 2, ... that `firstPeers`
- * gives to initial members. IDs that a caller chooses are not checked against it.
+ * Peer IDs that a leader assigns are above this number, so that they never reuse the IDs that `firstPeers` gives
+ * to initial members. IDs that a caller chooses are not checked against it.
  */
 const FIRST_ASSIGNED_ID = 1_000;
 

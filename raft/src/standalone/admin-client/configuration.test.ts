@@ -1,13 +1,6 @@
 import { deepEqual, equal, notEqual, ok, throws } from "node:assert/strict";
 import * as fc from "fast-check";
-import {
-  firstPeers,
-  formatConfiguration,
-  formatPeer,
-  parseConfiguration,
-  parsePeer,
-  storeIdOf,
-} from "./configuration.js";
+import { firstPeers, formatConfiguration, formatPeer, parseConfiguration, parsePeer, storeIdOf } from "./index.js";
 
 describe("peers as text", () => {
   it("reads address, index, priority and role", () => {
@@ -85,6 +78,20 @@ describe("peers as text", () => {
     deepEqual(ids("a:1,b:2,c:3"), ["a:1=1", "b:2=2", "c:3=3"]);
     deepEqual(ids("c:3,a:1,b:2"), ids("a:1,b:2,c:3"));
     deepEqual(ids("b:2,a:1:2,c:3"), ["a:1=2", "b:2=1", "c:3=3"]);
+  });
+
+  it("gives first members distinct ids, the same in every order, whatever their indexes", () => {
+    const lists = fc
+      .array(fc.oneof(fc.nat(3), fc.integer({ min: 900, max: 903 })), { minLength: 1, maxLength: 7 })
+      .map((indexes) => indexes.map((index, at) => `host:${at + 1}:${index}`))
+      .chain((peers) => fc.tuple(fc.constant(peers), fc.shuffledSubarray(peers, { minLength: peers.length })));
+    fc.assert(
+      fc.property(lists, ([peers, shuffled]) => {
+        const members = firstPeers(parseConfiguration(peers.join()));
+        equal(new Set(members.map(({ peerId }) => peerId).filter((id) => id > 0)).size, peers.length);
+        deepEqual(firstPeers(parseConfiguration(shuffled.join())), members);
+      }),
+    );
   });
 
   it("gives addresses store ids of 48 bits that do not meet @slow", () => {

@@ -1,11 +1,10 @@
 /**
  * The text form of peers, `host:port[:index[:priority]]`, and of lists of them. The store ID is derived from the
- * address, so every process computes the same one. The index is the peer ID. If it is absent or 0, {@link firstPeers}
- * numbers a group's initial members, and the leader numbers later ones.
+ * address, so every process computes the same one. `node/members/peer-ids.ts` says when the index is the peer ID.
  */
-import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import type { PeerInfo } from "../../node/index.js";
+import { storeIdOf } from "../../node/members/peer-ids.js";
 
 /** The members of a group, as far as somebody knows them. */
 export type Configuration = readonly PeerInfo[];
@@ -69,32 +68,6 @@ export function formatPeer({ peerId, storeId, role, address, priority }: PeerInf
 /** Writes a configuration so that {@link parseConfiguration} reads it back. */
 export function formatConfiguration(configuration: Configuration): string {
   return configuration.map(formatPeer).join(",");
-}
-
-/**
- * Returns the store id of the process at an address: 48 bits of its SHA-256. Two of a hundred addresses share one with
- * a probability of about 2 in 10^11; {@link parseConfiguration} refuses a list in which that happens. The ids are
- * stored in identity files and memberships, and recomputed at every start, so this function must never change.
- */
-export function storeIdOf(address: string): number {
-  return createHash("sha256").update(address.trim().toLowerCase()).digest().readUIntBE(0, 6) || 1;
-}
-
-/**
- * Gives the first members of a group their peer ids, the same in every process that is given the same list in whatever
- * order: 1, 2, ... along their addresses; explicit indexes are preserved.
- */
-export function firstPeers(configuration: Configuration): PeerInfo[] {
-  const taken = new Set(configuration.map(({ peerId }) => peerId));
-  let last = 0;
-  const next = (): number => {
-    do last++;
-    while (taken.has(last));
-    return last;
-  };
-  return [...configuration]
-    .sort(({ address: a = "" }, { address: b = "" }) => (a < b ? -1 : a > b ? 1 : 0))
-    .map((peer) => (peer.peerId === 0 ? { ...peer, peerId: next() } : peer));
 }
 
 function malformed(text: string, why: string): RheaError {

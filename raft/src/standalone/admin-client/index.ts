@@ -4,15 +4,8 @@
  * (`node/members/admin-server.ts`) over the net it is given. It proposes nothing itself, keeps no timers while nothing
  * is asked, and knows nothing of PD: a group whose members PD manages is changed through PD.
  */
-export {
-  firstPeers,
-  formatConfiguration,
-  formatPeer,
-  parseConfiguration,
-  parsePeer,
-  storeIdOf,
-  type Configuration,
-} from "./configuration.js";
+export { firstPeers, storeIdOf } from "../../node/members/peer-ids.js";
+export { formatConfiguration, formatPeer, parseConfiguration, parsePeer, type Configuration } from "./configuration.js";
 export {
   createCliService,
   type CliCallOptions,

@@ -32,8 +32,8 @@ export interface RaftServerGroup {
    */
   readonly snapshots?: Omit<SnapshotOptions, "storage"> | false;
   /**
-   * This peer's election priority, if it is unspecified in `peers`: -1 (default) none, 0 never a leader, else the
-   * higher the sooner.
+   * This peer's election priority, if it is unspecified in `peers`: -1 (default) none, 0 never campaigns. Other members
+   * do not know it, so they neither wait for this peer nor avoid it when they transfer leadership: prefer `peers`.
    */
   readonly priority?: number;
   /**
@@ -61,8 +61,8 @@ export interface RaftServerOptions {
   readonly listen?: string;
   /**
    * The first members, `"a:7411,b:7411,c:7411/learner"` or what `parseConfiguration` gives: the same text in each of
-   * their processes. Examined only by groups that are new in an empty directory; later the groups themselves know who
-   * is in them.
+   * their processes. Indexes may repeat, as in JRaft. Examined only by groups that are new in an empty directory; later
+   * the groups themselves know who is in them.
    */
   readonly peers?: string | readonly PeerInfo[];
   /**

@@ -15,6 +15,7 @@ import { watchIdentity } from "../../identity/identity-watch.js";
 import { openLog } from "../../log/index.js";
 import { createRaftHost, resolveLimits } from "../../node/index.js";
 import type { RaftServer, RaftServerEnvironment, RaftServerOptions } from "./api.js";
+import { withReplacementAdvice } from "./replacement-advice.js";
 import { ServedGroups } from "./served-groups.js";
 import type { Settings } from "./settings.js";
 
@@ -32,11 +33,13 @@ export function openRaftServer(
 ): Promise<RaftServer> {
   const { clusterId, storeId, address } = settings;
   const { disk, net, clock, scheduler, rng, logger } = env;
-  const failure = watchFailure(options, env);
+  const failure = watchFailure(settings, options, env);
   const { onFatal } = failure;
   return withClosers(async (closers) => {
     closers.add(unlock);
-    const { log, incarnation } = await openStorage(settings, options, env, failure, closers);
+    const { log, incarnation } = await openStorage(settings, options, env, failure, closers).catch((error: unknown) => {
+      throw error instanceof RheaError ? withReplacementAdvice(error, settings) : error;
+    });
     const { tickMs, electionTicks } = resolveLimits(options.limits);
     const electionMs = tickMs * electionTicks;
     const groups = new ServedGroups({ settings, disk, scheduler, logger, log, removalGraceMs: electionMs, onFatal });
@@ -99,11 +102,16 @@ interface Failure {
 }
 
 /** Without the user's `onFatal` the error is thrown where nothing catches it. */
-function watchFailure(options: RaftServerOptions, { logger, scheduler }: RaftServerEnvironment): Failure {
+function watchFailure(
+  settings: Settings,
+  options: RaftServerOptions,
+  { logger, scheduler }: RaftServerEnvironment,
+): Failure {
   const failure: Failure = {
     error: undefined,
-    onFatal: (error) => {
+    onFatal: (cause) => {
       if (failure.error !== undefined) return;
+      const error = withReplacementAdvice(cause, settings);
       failure.error = error;
       logger.log("error", "the raft server is stopping", { code: error.code, why: error.message });
       if (options.onFatal !== undefined) options.onFatal(error);
@@ -151,7 +159,7 @@ async function claim(directories: IdentityDirectories, settings: Settings, { rng
     const left = await disk.list(logDirectory);
     if (left.length > 0) {
       const why = `${logDirectory} holds a log (${left[0] ?? ""}), but neither it nor ${dataDirectory} says whose it is`;
-      throw new RheaError("DISK_LOST", `${why}: name both directories of the process, or an empty one and \`join\``);
+      throw new RheaError("DISK_LOST", why);
     }
     const uuid = rng.bytes(16).toString("hex");
     await createIdentity(directories, { clusterId, storeId, name: address, uuid });
@@ -164,7 +172,9 @@ async function claim(directories: IdentityDirectories, settings: Settings, { rng
     );
   }
   if (identity.name !== address) {
-    const advice = "a process keeps its address; to move it, add a new one there and remove this one's peer";
+    const advice =
+      "a process keeps its address. Where IP addresses change, name the members by host name and set `listen`. " +
+      "To move a member, add a new one there and remove this one's peer";
     throw new RheaError("INVALID_CONFIG", `${dataDirectory} belongs to ${identity.name}, not ${address}: ${advice}`);
   }
   return identity;

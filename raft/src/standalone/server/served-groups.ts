@@ -6,9 +6,11 @@ import { RheaError, type Environment } from "@rhea/common";
 import { EMPTY_CONF_STATE } from "../../core/index.js";
 import type { GroupLifecycle, RaftLog } from "../../log/index.js";
 import type { GroupOptions, PeerInfo, RaftHost, RaftNode, UnknownPeerMessage } from "../../node/api.js";
+import { repeatedId } from "../../node/members/peer-ids.js";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import { readFirstMembers, removeFirstMembers, writeFirstMembers } from "./first-members.js";
-import type { GroupSettings, Settings } from "./settings.js";
+import { requireElectable, type GroupSettings, type Settings } from "./settings.js";
+import { confirmedMembers, withOwnAddress } from "./shared-index.js";
 
 export interface ServedGroupsOptions extends Pick<Environment, "disk" | "scheduler" | "logger"> {
   readonly settings: Settings;
@@ -30,7 +32,7 @@ export class ServedGroups {
     this.#groups = new Map(options.settings.groups.map((group) => [group.groupId, group]));
   }
 
-  /** Restarts or bootstraps the groups. A failed bootstrap throws; a damaged peer is only left stopped. */
+  /** Restarts or bootstraps the groups. Wrong options or a failed bootstrap throw; a damaged peer is left stopped. */
   async start(host: RaftHost): Promise<void> {
     this.#host = host;
     const { log, logger } = this.#options;
@@ -42,8 +44,8 @@ export class ServedGroups {
         if (start !== undefined) host.createGroup(this.#groupOptions(group, start.peerId, start.peers));
         else logger.log("info", "group is waiting to be added", { groupId });
       } catch (error) {
-        if (lifecycle === undefined) throw error;
         const failure = RheaError.from(error);
+        if (lifecycle === undefined || failure.code === "INVALID_CONFIG") throw error;
         this.#failed.set(groupId, failure);
         logger.log("error", "group cannot start here", { groupId, code: failure.code, why: failure.message });
       }
@@ -116,7 +118,11 @@ export class ServedGroups {
       await this.#clear(groupId); // the process may have ended in the middle of it
       return undefined;
     }
-    const recorded = await readFirstMembers(disk, dataDirectory, groupId);
+    let recorded = await readFirstMembers(disk, dataDirectory, groupId);
+    if (recorded !== undefined && repeatedId(recorded.map(({ peerId }) => peerId)) !== undefined) {
+      recorded = confirmedMembers(settings, group, recorded);
+      await writeFirstMembers(disk, dataDirectory, groupId, recorded);
+    }
     if (lifecycle !== undefined) return { peerId: lifecycle.peerId, peers: recorded ?? [] };
     if (recorded === undefined && settings.joins) return undefined;
     const peers = recorded ?? firstMembers;
@@ -127,13 +133,16 @@ export class ServedGroups {
       const advice = "use one of their addresses, or `join: true` in a process that is added later";
       throw new RheaError("INVALID_CONFIG", `raft server: ${why}: ${advice}`);
     }
-    if (recorded === undefined) await writeFirstMembers(disk, dataDirectory, groupId, peers);
+    if (recorded === undefined) {
+      requireElectable(groupId, peers);
+      await writeFirstMembers(disk, dataDirectory, groupId, peers);
+    }
     return { peerId: own.peerId, peers };
   }
 
   #groupOptions(group: GroupSettings, peerId: number, peers: readonly PeerInfo[]): GroupOptions {
     const { groupId, stateMachine, snapshots, hasSnapshots } = group;
-    const { disk } = this.#options;
+    const { disk, settings } = this.#options;
     const priority = group.priority ?? peers.find((peer) => peer.peerId === peerId)?.priority;
     const idsOf = (role: PeerInfo["role"]) => peers.filter((peer) => peer.role === role).map((peer) => peer.peerId);
     return {
@@ -147,7 +156,10 @@ export class ServedGroups {
         ? {
             snapshots: {
               ...(typeof snapshots === "object" ? snapshots : {}),
-              storage: fileSnapshotStorage({ disk, directory: this.#snapshotDirectory(groupId) }),
+              storage: withOwnAddress(
+                fileSnapshotStorage({ disk, directory: this.#snapshotDirectory(groupId) }),
+                settings,
+              ),
             },
           }
         : {}),

@@ -1,6 +1,6 @@
 /** Validates a standalone server's options and fills in the defaults, before any file is changed. */
 import { RheaError } from "@rhea/common";
-import { firstPeers, parseConfiguration, parsePeer } from "../admin-client/index.js";
+import { firstPeers, parseConfiguration, parsePeer, storeIdOf } from "../admin-client/index.js";
 import type { PeerInfo } from "../../node/api.js";
 import type { RaftServerGroup, RaftServerOptions } from "./api.js";
 
@@ -68,6 +68,24 @@ function resolveGroup(group: RaftServerGroup, options: RaftServerOptions, joins:
     throw refuse(`group ${groupId}: two of its first members have the same address: a process has one peer of a group`);
   }
   return { ...group, firstMembers, hasSnapshots: canSave && group.snapshots !== false };
+}
+
+/**
+ * Refuses the first members of a new group if they could never elect a leader or reach each other.
+ * @throws RheaError INVALID_CONFIG
+ */
+export function requireElectable(groupId: number, peers: readonly PeerInfo[]): void {
+  for (const { peerId, storeId, address } of peers) {
+    if (!Number.isSafeInteger(peerId) || peerId < 1)
+      throw refuse(`group ${groupId}: index ${peerId} is not a whole number above 0`);
+    if (address === undefined ? peers.length > 1 : storeId !== storeIdOf(address))
+      throw refuse(`group ${groupId}: peer ${peerId} lacks its address or that address's store ID: use parsePeer`);
+  }
+  const voters = peers.filter(({ role }) => role === "voter");
+  if (voters.length === 0) throw refuse(`group ${groupId}: its first members have no voter`);
+  // A single voter leads whatever its priority.
+  if (voters.length > 1 && voters.every(({ priority }) => priority === 0))
+    throw refuse(`group ${groupId}: all its voters have priority 0, so none would be elected`);
 }
 
 /** Returns the normalized address and the store ID derived from it. */

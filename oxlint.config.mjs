@@ -227,6 +227,12 @@ export default defineConfig({
         "typescript/switch-exhaustiveness-check": ["error", { considerDefaultExhaustiveForUnions: true }],
       },
     },
+    {
+      // What applications load as a library.
+      files: ["{common,rpc,proto,raft,etcd,store,client,embedded}/src/**/*.ts"],
+      excludeFiles: [...TESTS, "**/testing/**", "common/src/thrown.ts", "store/src/procedures/realm.ts"],
+      rules: { "rhea/no-instanceof-error": "error" },
+    },
     { files: ["operator/src/kube/**/*.ts"], rules: imports({ home: "@kubernetes/client-node" }) },
     { files: ["common/src/env-node/**/*.ts"], rules: imports({ home: "winston" }) },
     {

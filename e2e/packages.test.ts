@@ -118,14 +118,14 @@ describe("npm run packages", function () {
     copyFileSync(inClone("examples/procedures/move.mjs"), at("embedded/move.mjs"));
     for (const program of [process.execPath, ...NODES.map(installNode)]) await useAll(program);
 
-    const flags = ["--noEmit", "--strict", "--allowJs", "--checkJs", "--skipLibCheck", "--module", "nodenext"];
+    const flags = ["--noEmit", "--strict", "--allowJs", "--checkJs", "--module", "nodenext"];
     const types = ["--types", "node", "--typeRoots", inClone("node_modules/@types")];
     const mains = Object.keys(PROGRAMS).map((name) => at(name, "main.mjs"));
     const tsc = inClone("node_modules/typescript/bin/tsc");
     assert.deepEqual(node("", tsc, ...flags, ...types, ...mains), { status: 0, said: "" });
 
     writeFileSync(at("client/common.ts"), commonJsProgram("@rhea/client/env-node", "@rhea/client"));
-    assert.deepEqual(node("client", ...COMMONJS_COMPILER, "--skipLibCheck", "common.ts"), { status: 0, said: "" });
+    assert.deepEqual(node("client", ...COMMONJS_COMPILER, "common.ts"), { status: 0, said: "" });
     assert.deepEqual(node("client", "common.js", "127.0.0.1:1", "100"), { status: 0, said: "DEADLINE_EXCEEDED\n" });
   });
 });

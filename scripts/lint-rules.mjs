@@ -35,10 +35,20 @@ const functionLength = {
   }),
 };
 
+/** @type {Rule} Under Jest, the errors of Node's modules are no instances of the global classes. */
+const noInstanceofError = {
+  create: (context) => ({
+    "BinaryExpression[operator='instanceof'][right.name=/^(Range)?Error$/]"(node) {
+      context.report({ node, message: "Use isError or isRangeError of @rhea/common, which work under Jest too." });
+    },
+  }),
+};
+
 export default {
   meta: { name: "rhea" },
   rules: {
     "comment-width": commentWidth,
+    "no-instanceof-error": noInstanceofError,
     "no-restricted-syntax": restrictedSyntax,
     "max-lines-per-function": functionLength,
   },

@@ -53,7 +53,8 @@ function codeOf(folder) {
   const paths = below("src")
     .filter((path) => path.endsWith(".ts") && !LEFT_OUT.test(path))
     .flatMap((path) => [".js", ".d.ts"].map((ending) => `dist/${path.replace(/\.ts$/, ending)}`));
-  return new Map([...paths, ...below("gen").map((path) => `gen/${path}`)].map((path) => [path, built(folder, path)]));
+  const unbuilt = ["gen", "lazy"].flatMap((name) => below(name).map((path) => `${name}/${path}`));
+  return withCommonJs(new Map([...paths, ...unbuilt].map((path) => [path, built(folder, path)])));
 }
 
 /**
@@ -62,18 +63,15 @@ function codeOf(folder) {
  *
  * @param {Manifest} manifest
  */
-function bare({ name, version, license, type, engines, main, exports, imports }) {
+function bare({ name, version, license, type, engines, sideEffects, main, exports, imports }) {
   const withoutSources = (/** @type {Manifest["exports"]} */ entryPoints) =>
-    entryPoints &&
-    Object.fromEntries(
-      Object.entries(entryPoints).map(([entry, to]) => [entry, { types: to.types, default: to.default }]),
-    );
+    entryPoints && Object.fromEntries(Object.entries(entryPoints).map(([entry, to]) => [entry, conditionsOf(to)]));
   const entryPoints = { exports: withoutSources(exports), imports: withoutSources(imports) };
   // With "module": "commonjs", TypeScript before 6 ignores `exports` and reads these two instead.
   const { ".": top, ...subpaths } = exports ?? {};
   const paths = Object.entries(subpaths).map(([path, to]) => [path.slice("./".length), [to.types]]);
   const types = top && { types: top.types, typesVersions: { "*": Object.fromEntries(paths) } };
-  return { name, version, license, type, engines, main: main ?? top?.default, ...types, ...entryPoints };
+  return { name, version, license, type, engines, sideEffects, main: main ?? top?.default, ...types, ...entryPoints };
 }
 
 /**
@@ -151,6 +149,8 @@ if (more.length > 0 || given?.startsWith("-")) {
   process.exit(2);
 }
 await setupOrExit();
+// Not at the top: a fresh clone has esbuild only now.
+const { conditionsOf, withCommonJs } = await import("./package/commonjs.mjs");
 // npm runs scripts in the root, and says where the user was.
 const target = given === undefined ? join(ROOT, "packages") : resolve(process.env.INIT_CWD ?? ".", given);
 mkdirSync(target, { recursive: true });

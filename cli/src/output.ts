@@ -1,9 +1,8 @@
 /** What commands print: aligned tables for people, JSON or YAML for programs. */
 import { isUtf8 } from "node:buffer";
 import { once } from "node:events";
-import { createRequire } from "node:module";
 import type { Writable } from "node:stream";
-import type * as Yaml from "yaml";
+import { loadYaml } from "../lazy/yaml.cjs";
 
 /** The values of `-o`. */
 export const OUTPUT_FORMATS = ["table", "json", "yaml"] as const;
@@ -13,7 +12,7 @@ export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
  * Loaded on first use, because importing the YAML library takes longer than most commands run. scripts/setup/bundle.mjs
  * includes it by matching the exact text of the `createRequire` call.
  */
-let yaml: typeof Yaml | undefined;
+let yaml: ReturnType<typeof loadYaml> | undefined;
 
 /** Aligns columns; numbers to the right. The last column is not padded. */
 export function renderTable(headers: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
@@ -80,7 +79,7 @@ export function renderJson(value: unknown): string {
  * boolean and U+2028 ends a line.
  */
 function renderYaml(value: unknown): string {
-  yaml ??= createRequire(import.meta.url)("yaml") as typeof Yaml;
+  yaml ??= loadYaml();
   const text = yaml.stringify(JSON.parse(JSON.stringify(value)), {
     compat: "yaml-1.1",
     defaultKeyType: "PLAIN",

@@ -1,4 +1,5 @@
 /** Keys and values as callers give them, turned into bytes and checked before anything is sent. */
+import { types } from "node:util";
 import { EMPTY_BYTES, RheaError, intersection, prefixEnd, toLatin1 } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 
@@ -29,7 +30,7 @@ export function quoteKey(bytes: Uint8Array): string {
  * callers use their buffers again.
  */
 export function copyBytes<T>(input: T): T | Buffer {
-  return input instanceof Uint8Array ? Buffer.from(input) : input;
+  return types.isUint8Array(input) ? Buffer.from(input) : input;
 }
 
 /** Up to this length a loop encodes faster than a call into Node. */

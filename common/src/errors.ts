@@ -1,4 +1,5 @@
 /** The one error class of Rhea and the one table of its codes. */
+import { isError } from "./thrown.js";
 
 /** Where a code goes: gRPC status, CLI exit code, and whether repeating the same request later can succeed. */
 export interface ErrorCodeRow {
@@ -260,7 +261,7 @@ export class RheaError extends Error {
    * errors' `name`.
    */
   static override [Symbol.hasInstance](value: unknown): boolean {
-    if (!(value instanceof Error && MARK in value)) return false;
+    if (!(isError(value) && MARK in value)) return false;
     return this === RheaError || value.name === this.name || Object.prototype.isPrototypeOf.call(this.prototype, value);
   }
 
@@ -282,7 +283,7 @@ export class RheaError extends Error {
   /** Turns anything thrown into a RheaError; what is not one becomes INTERNAL with the original as `cause`. */
   static from(thrown: unknown): RheaError {
     if (thrown instanceof RheaError) return thrown;
-    const message = thrown instanceof Error ? thrown.message : String(thrown);
+    const message = isError(thrown) ? thrown.message : String(thrown);
     return new RheaError("INTERNAL", message, { cause: thrown });
   }
 }

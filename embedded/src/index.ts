@@ -7,6 +7,7 @@ export { embed, readOptions } from "./env-node/embed.js";
 export type { EmbeddedRhea } from "./env-node/embed.js";
 export type { EmbedOptions, PlacementDriverOptions, StoreOptions, TlsOptions } from "./options.js";
 export type { Logger, LogLevel } from "@rhea/common";
+export type { LevelLogger } from "@rhea/common/env-node";
 // Whoever has installed only this package needs the client's errors and types too.
 // oxlint-disable-next-line no-restricted-imports -- `connect` is passed on, not called
 export * from "@rhea/client";

@@ -2,6 +2,7 @@
 import type { ConnectOptions } from "@rhea/client";
 import { STORE_CONFIG } from "@rhea/store";
 import { RheaError, checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel } from "@rhea/common";
+import type { LevelLogger } from "@rhea/common/env-node";
 
 /**
  * Where a node keeps its data, and where it listens. Relative paths start at the working directory, and `~/` at the
@@ -112,10 +113,13 @@ export interface EmbedOptions {
   readonly clusterKeyFile?: string;
   /** Allows plain text on any address: whoever reaches the port has full access. Default false. */
   readonly insecure?: boolean;
-  /** The least level that is written to standard error; default "warn". */
+  /** The least level that is logged; default "warn", or the level of a `logger` that has one. */
   readonly logLevel?: LogLevel;
-  /** Receives the log instead of standard error. Cannot be set in a YAML file. */
-  readonly logger?: Logger;
+  /**
+   * Receives the log instead of standard error: `console`, or a logger of winston or pino. Cannot be set in a YAML
+   * file.
+   */
+  readonly logger?: Logger | LevelLogger;
   /**
    * More options for the client; they override `onlyLeaderRead` and `failoverRetries`. Cannot be set in a YAML file.
    */
@@ -191,7 +195,7 @@ export function settingsOf(options: EmbedOptions, expandPath?: (path: string) =>
 /** Options of `connect` that follow from the node's own. */
 const DERIVED = ["pd", "clusterId", "tls", "dial", "cacheDir"];
 
-function problemOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Settings): string | undefined {
+function problemOf({ tls, client, onFatal }: EmbedOptions, settings: Settings): string | undefined {
   // A `tls` whose paths came from unset environment variables must not fall back to plain text.
   if (tls !== undefined && settings["tls.caFile"] === undefined) return "tls has no caFile: give it, or leave tls out";
   if (client && (typeof client !== "object" || Array.isArray(client)))
@@ -205,7 +209,6 @@ function problemOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Set
   const timeout = Object.keys(client ?? {}).find((name) => /^timeout/i.test(name) && name !== "timeoutMs");
   if (timeout !== undefined && client?.timeoutMs === undefined && settings.failoverRetries !== undefined)
     return `client.${timeout} is not supported: use timeoutMs, in milliseconds`;
-  if (logger !== undefined && typeof logger.log !== "function") return "logger has no method log";
   return onFatal === undefined || typeof onFatal === "function" ? undefined : "onFatal is no function";
 }
 

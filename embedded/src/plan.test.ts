@@ -113,7 +113,6 @@ describe("the plan of a node", () => {
     ["a wrong type", node({ onlyLeaderRead: "no" }), /"onlyLeaderRead" must be a boolean/],
     ["sync: false", { storeEngineOptions: { rocksDBOptions: { dbPath: "db", sync: false } } }, /must be true/],
     ["tls without files", node({ tls: { caFile: undefined } }), /tls has no caFile/],
-    ["a logger that is none", node({ logger: {} }), /no method log/],
     ["onFatal that is none", node({ onFatal: 5 }), /onFatal is no function/],
     ["a list without this node", node({ initialServerList: LIST }, "localhost"), /localhost:8181 is not in/],
     ["a server twice", node({ initialServerList: `${LIST},127.0.0.1:8182` }), /has 127.0.0.1:8182 twice/],

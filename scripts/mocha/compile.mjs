@@ -32,6 +32,11 @@ const sourceUrls = {
 const externals = {
   name: "externals",
   setup({ onResolve }) {
+    // These `require` installed packages, which an ES module cannot.
+    onResolve({ filter: /\/lazy\/\w+\.cjs$/ }, ({ path, resolveDir }) => ({
+      path: pathToFileURL(join(resolveDir, path)).href,
+      external: true,
+    }));
     onResolve({ filter: /^[@\w]/ }, ({ path, importer }) => {
       if (path.startsWith("@rhea/")) return undefined;
       // Node would not find a version that only one workspace has.

@@ -5,11 +5,10 @@
 import { randomUUID } from "node:crypto";
 import { lstat, mkdir, readFile, readdir, rename, rm, rmdir, stat, unlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { RheaError, retry, type ErrorCode } from "@rhea/common";
+import { systemErrorCode, RheaError, retry, type ErrorCode } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { checkObjectName, compareObjectNames } from "../objects/object-name.js";
 import type { ObjectInfo, ObjectStore } from "../objects/object-store.js";
-import { systemErrorCode } from "./system-error.js";
 
 const PARTIAL = ".partial";
 /** `lost+found`, at the root of a volume, is readable only by root. */

@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { open, readdir, rm, stat } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
 import { RheaError } from "../errors.js";
+import { fileAdvice } from "../write-error.js";
 
 /** Holders find each other by these names, so changing them would let two releases use one directory at once. */
 const PREFIX = "lock.";
@@ -82,7 +83,8 @@ async function listen(server: Server, path: string, directory: string): Promise<
   }
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) => {
-      const why = `${directory} cannot be locked (${cause.message}): it must be on a file system that has Unix sockets`;
+      const advice = fileAdvice(cause, "it must be on a file system that has Unix sockets");
+      const why = `${directory} cannot be locked (${cause.message}): ${advice}`;
       reject(new RheaError("DISK_FAILED", why, { cause, details: { file: directory } }));
     });
     // Without `exclusive`, the primary of node:cluster would own the socket and keep the lock.

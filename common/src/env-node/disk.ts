@@ -3,10 +3,11 @@ import { constants, readSync, statSync, writeSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm, stat, statfs, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Disk, DiskFile } from "../env.js";
+import { systemErrorCode } from "../thrown.js";
 import { freeGradually } from "./free-gradually.js";
 
 function isAbsent(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "ENOENT";
+  return systemErrorCode(error) === "ENOENT";
 }
 
 /**
@@ -133,7 +134,7 @@ async function exists(path: string): Promise<boolean> {
 /** Rethrows unless the directory already exists. */
 function ignoreDirectory(path: string): (error: unknown) => Promise<void> {
   return async (error) => {
-    const alreadyExists = error instanceof Error && "code" in error && error.code === "EEXIST";
+    const alreadyExists = systemErrorCode(error) === "EEXIST";
     if (!alreadyExists || !(await stat(path)).isDirectory()) throw error;
   };
 }

@@ -1,6 +1,7 @@
 /** Node's implementations of the injected environment. Imported by process mains, `env-node` folders and tests only. */
 export { keepAliveScheduler, nodeClock, nodeRng, nodeScheduler } from "./time.js";
 export { nodeDisk } from "./disk.js";
+export { adaptLogger, type LevelLogger } from "./application-logger.js";
 export { createLogger } from "./log.js";
 export type { ProcessLogger } from "./log.js";
 export { lockDirectory, type DirectoryLock } from "./directory-lock.js";

@@ -1,9 +1,7 @@
 /** Logging through winston: one line per entry, to standard error or a file. */
-import { createRequire } from "node:module";
 import type * as Winston from "winston";
-import type { Logger, LogLevel } from "../logger.js";
-
-const ORDER: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, info: 2, debug: 3 };
+import { loadWinston } from "../../lazy/winston.cjs";
+import { LEVEL_ORDER, type Logger, type LogLevel } from "../logger.js";
 
 /** A process's logger, whose level can change while it runs. */
 export interface ProcessLogger extends Logger {
@@ -18,8 +16,7 @@ export function createLogger(options: {
   readonly file?: string;
 }): ProcessLogger {
   // Loaded when the first logger is made: command line tools make none and start faster.
-  // Keep the call in this exact form: scripts/setup/bundle.mjs matches its text to include the package.
-  const winston = createRequire(import.meta.url)("winston") as typeof Winston;
+  const winston = loadWinston();
   const level = options.level ?? "info";
   const line = winston.format.printf(({ timestamp, level: at, message, ...fields }) => {
     const extra = Object.keys(fields).length === 0 ? "" : ` ${JSON.stringify(fields)}`;
@@ -30,7 +27,7 @@ export function createLogger(options: {
   /* oxlint-disable typescript/no-unsafe-class-instance-assignment -- winston declares its transports twice */
   const sink: Winston.transport =
     options.file === undefined
-      ? new winston.transports.Console({ stderrLevels: Object.keys(ORDER) })
+      ? new winston.transports.Console({ stderrLevels: Object.keys(LEVEL_ORDER) })
       : new winston.transports.File({ filename: options.file });
   /* oxlint-enable typescript/no-unsafe-class-instance-assignment */
   const root = winston.createLogger({
@@ -39,15 +36,15 @@ export function createLogger(options: {
     format: winston.format.combine(winston.format.timestamp(), line),
     transports: [sink],
   });
-  const limit = { value: ORDER[level] };
-  return { ...wrap(root, limit), setLevel: (at) => (limit.value = ORDER[at]) };
+  const limit = { value: LEVEL_ORDER[level] };
+  return { ...wrap(root, limit), setLevel: (at) => (limit.value = LEVEL_ORDER[at]) };
 }
 
 function wrap(target: Winston.Logger, limit: { readonly value: number }): Logger {
   return {
-    isEnabled: (at) => ORDER[at] <= limit.value,
+    isEnabled: (at) => LEVEL_ORDER[at] <= limit.value,
     log: (at, message, fields) => {
-      if (ORDER[at] <= limit.value) target.log(at, message, fields ?? {});
+      if (LEVEL_ORDER[at] <= limit.value) target.log(at, message, fields ?? {});
     },
     child: (fields) => wrap(target.child(fields), limit),
   };

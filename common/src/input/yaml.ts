@@ -2,8 +2,8 @@
  * The YAML reader of all programs: from the bytes of a file to plain values, with positions for messages. Messages can
  * quote the input, so a caller whose file may hold secrets must replace them.
  */
-import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
+import { loadYaml } from "../../lazy/yaml.cjs";
 import { RheaError } from "../errors.js";
 import { fileError, positionAt, type FileIssue } from "./file-error.js";
 import { findInvisible } from "./invisible.js";
@@ -32,12 +32,11 @@ export interface YamlDocument {
   requireLiteral(): void;
 }
 
-let library: typeof Yaml | undefined;
+let library: ReturnType<typeof loadYaml> | undefined;
 
 /** Loaded on first use: most commands read no YAML, and start faster without it. */
-function yaml(): typeof Yaml {
-  // Keep the call in this exact form: scripts/setup/bundle.mjs matches its text to include the package.
-  return (library ??= createRequire(import.meta.url)("yaml") as typeof Yaml);
+function yaml(): ReturnType<typeof loadYaml> {
+  return (library ??= loadYaml());
 }
 
 /**

@@ -6,6 +6,7 @@ import { createClient, type ConnectOptions, type RheaClient } from "@rhea/client
 import { connect } from "@rhea/client/env-node";
 import { RheaError, type Disk, type Logger, type LogLevel, type Net } from "@rhea/common";
 import {
+  adaptLogger,
   createLogger,
   expandHome,
   keepAliveScheduler,
@@ -56,9 +57,10 @@ export function embed(options: EmbedOptions): Promise<EmbeddedRhea> {
 /** The cluster's log level applies only to the default logger; the application's own does its own filtering. */
 function loggingOf(
   { clusterName, folder }: NodePlan,
-  { logger, logLevel = "warn" }: EmbedOptions,
+  { logger, logLevel: given }: EmbedOptions,
 ): { logger: Logger; onLogLevel: (level: string) => void } {
-  if (logger !== undefined) return { logger, onLogLevel: () => undefined };
+  if (logger !== undefined) return { logger: adaptLogger(logger, given), onLogLevel: () => undefined };
+  const logLevel = given ?? "warn";
   const own = createLogger({ name: `${clusterName} ${folder}`, level: logLevel });
   return { logger: own, onLogLevel: (level) => own.setLevel(level === "" ? logLevel : (level as LogLevel)) };
 }

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { link, mkdir, open, readdir, readFile, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
-import { RheaError } from "@rhea/common";
+import { fileAdvice, isProgramError, RheaError } from "@rhea/common";
 import { lockDirectory, nodeDisk, type DirectoryLock } from "@rhea/common/env-node";
 import { layoutText, requireSameLayout, type NodePlan } from "../plan.js";
 
@@ -155,7 +155,9 @@ async function withDiskErrorAdvice<T>(advice: string, work: () => Promise<T>): P
   try {
     return await work();
   } catch (cause) {
-    if (cause instanceof RheaError) throw cause;
-    throw new RheaError("DISK_FAILED", `embed: ${RheaError.from(cause).message}: ${advice}`, { cause });
+    if (cause instanceof RheaError || isProgramError(cause)) throw RheaError.from(cause);
+    throw new RheaError("DISK_FAILED", `embed: ${RheaError.from(cause).message}: ${fileAdvice(cause, advice)}`, {
+      cause,
+    });
   }
 }

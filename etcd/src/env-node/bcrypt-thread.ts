@@ -4,7 +4,7 @@ import { Worker } from "node:worker_threads";
 import { BCRYPT, type Bcrypt } from "../password-hash.js";
 
 /** The worker is a bundle of its own (scripts/setup/bundle.mjs). This path reaches it from both src and dist. */
-const WORKER = new URL("../../dist/bin/bcrypt-worker.js", import.meta.url);
+const WORKER = "../../dist/bin/bcrypt-worker.js";
 /** An idle worker ends after this time, to free its memory. */
 const IDLE_MS = 30_000;
 
@@ -16,7 +16,7 @@ export function bcryptInWorker(): Bcrypt {
   let idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout } | undefined;
   let previous: Promise<unknown> = Promise.resolve();
   const compute: Bcrypt = async (password, salt) => {
-    const worker = idle?.worker ?? new Worker(WORKER, { execArgv: [] });
+    const worker = idle?.worker ?? new Worker(new URL(WORKER, import.meta.url), { execArgv: [] });
     clearTimeout(idle?.timer);
     idle = undefined;
     worker.ref();

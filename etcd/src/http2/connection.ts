@@ -2,7 +2,7 @@
  * One HTTP/2 connection of the etcd port, after its preface. It schedules parsing, writes and listener events in the
  * keyspace's CPU share, and enforces timeouts.
  */
-import { InvariantError, RheaError, TransientMap, Semaphore, type Logger } from "@rhea/common";
+import { isError, InvariantError, RheaError, TransientMap, Semaphore, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
 import { ERRORS } from "../status.js";
 import { FrameWriter } from "./frame-writer.js";
@@ -348,7 +348,7 @@ export class Connection implements StreamHost {
       this.abort(error.message, error.errorCode);
       return;
     }
-    const { message, stack } = error instanceof Error ? error : RheaError.from(error);
+    const { message, stack } = isError(error) ? error : RheaError.from(error);
     this.#logger.log("error", "a call of an etcd client failed", { keyspace: this.#session.keyspace, message, stack });
     this.abort("an internal error", ERROR_CODE.internal);
     // It must stop the process, and a step must not throw.

@@ -1,4 +1,5 @@
 import { gunzipSync } from "node:zlib";
+import { isRangeError } from "@rhea/common";
 import type { Status } from "../call.js";
 import { CODE } from "../status.js";
 
@@ -13,7 +14,7 @@ export function decompress(request: Buffer, encoding: string, maxBytes: number):
     // Copied, because a short result is a view of a 16 KiB buffer.
     return Buffer.from(gunzipSync(request, { maxOutputLength: maxBytes }));
   } catch (error) {
-    return error instanceof RangeError
+    return isRangeError(error)
       ? {
           code: CODE.resourceExhausted,
           message: `grpc: received message after decompression larger than max ${maxBytes}`,

@@ -2,6 +2,7 @@
  * A keyspace's proposal queue. It limits the writes in flight in raft; the rest wait here, where they delay no other
  * tenant.
  */
+import { isError } from "@rhea/common";
 import type { Clock } from "@rhea/common";
 import { Queue, type Tenant, type WriteWindow } from "@rhea/common/admission";
 import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto";
@@ -159,7 +160,7 @@ export class Proposals {
         this.longBytes -= longBytes;
         if (answer === ERRORS.leaderFailed || answer === ERRORS.misdirected || answer === ERRORS.deadline)
           this.failed++;
-        if (answer instanceof Error) reject(answer);
+        if (isError(answer)) reject(answer);
         else {
           this.#appliedTerm = term;
           this.#window?.onApplied(proposal.proposedAtMs, this.#clock.monotonicMs());

@@ -1,6 +1,14 @@
 /** The one call for applications: a process of raft groups on Node. */
 import { silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
-import { lockDirectory, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import {
+  adaptLogger,
+  lockDirectory,
+  nodeClock,
+  nodeDisk,
+  nodeRng,
+  nodeScheduler,
+  type LevelLogger,
+} from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import type { RaftServer, RaftServerOptions } from "../standalone/server/api.js";
 import { openRaftServer } from "../standalone/server/open-raft-server.js";
@@ -8,8 +16,8 @@ import { resolveSettings } from "../standalone/server/settings.js";
 
 /** {@link RaftServerOptions}, and what concerns Node. */
 export interface NodeRaftServerOptions extends RaftServerOptions {
-  /** Default: silence. `createLogger` of `@rhea/raft/common` writes lines on standard error. */
-  readonly logger?: Logger;
+  /** `console` for warnings and errors, or a logger of winston or pino at its own level. Default: silence. */
+  readonly logger?: Logger | LevelLogger;
   /** Mutual TLS for all connections, of the server made here too. Default: plain text. */
   readonly tls?: TlsFiles;
   /** The application's own network, if it has one. The `tls` option does not apply to it. */
@@ -26,7 +34,8 @@ export interface NodeRaftServerOptions extends RaftServerOptions {
  *   if the address is taken.
  */
 export async function startRaftServer(options: NodeRaftServerOptions): Promise<RaftServer> {
-  const { logger = silentLogger, tls } = options;
+  const { tls } = options;
+  const logger = adaptLogger(options.logger ?? silentLogger);
   const settings = resolveSettings(options);
   await nodeDisk.mkdir(settings.dataDirectory);
   await nodeDisk.mkdir(settings.logDirectory);

@@ -2,6 +2,7 @@
  * Detects a lost or replaced volume under a running process, by verifying its identity files every second and after a
  * disk error.
  */
+import { isError } from "@rhea/common";
 import type { RheaError, Scheduler, TimerHandle } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { identityVerifier, type Identity, type IdentityDirectories } from "./identity.js";
@@ -80,5 +81,5 @@ export function watchIdentity(
 }
 
 function isDiskError({ code, cause }: RheaError): boolean {
-  return code === "DISK_FAILED" || (cause instanceof Error && "syscall" in cause);
+  return code === "DISK_FAILED" || (isError(cause) && "syscall" in cause);
 }

@@ -2,7 +2,16 @@
  * The write path of the write-ahead log. Records are batched into frames, and each frame costs one write and one
  * fdatasync.
  */
-import { invariant, InvariantError, RheaError, type Clock, type Disk, type DiskFile } from "@rhea/common";
+import {
+  isError,
+  fileAdvice,
+  invariant,
+  InvariantError,
+  RheaError,
+  type Clock,
+  type Disk,
+  type DiskFile,
+} from "@rhea/common";
 import { ByteWriter } from "./byte-io.js";
 import type { DurableMark } from "./durable-mark.js";
 import { MAX_FRAME_BYTES } from "./frame-codec.js";
@@ -289,11 +298,11 @@ export class FramePipeline {
   }
 
   #fail(what: string, cause: unknown): void {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = isError(cause) ? cause.message : String(cause);
     this.fail(
       new RheaError(
         "DISK_FAILED",
-        `log: writing ${what} failed (${reason}): stopping the process; check the disk before restarting it`,
+        `log: writing ${what} failed (${reason}): stopping the process; ${fileAdvice(cause)} before restarting it`,
         {
           cause,
         },

@@ -1,4 +1,4 @@
-import { asBuffer, crc32, invariant, RheaError } from "@rhea/common";
+import { isError, fileAdvice, isProgramError, asBuffer, crc32, invariant, RheaError } from "@rhea/common";
 import type { LogOptions, RaftLog } from "./api.js";
 import { markPath, openDurableMark, type DurableMark } from "./durable-mark.js";
 import { EntryCache } from "./entry-cache.js";
@@ -90,7 +90,9 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
     await mark?.close();
     for (const segment of segments.all()) await segment.file?.close();
     if (cause instanceof RheaError) throw cause;
-    throw new RheaError("DISK_FAILED", `${directory}: opening the log failed: check the disk`, { cause });
+    const what = `${directory}: opening the log failed (${RheaError.from(cause).message})`;
+    if (isProgramError(cause)) throw new RheaError("INTERNAL", what, { cause });
+    throw new RheaError("DISK_FAILED", `${what}: ${fileAdvice(cause)}`, { cause });
   }
 }
 
@@ -119,9 +121,11 @@ function segmentPlanner(
 }
 
 function markFailed(directory: string, cause: unknown): RheaError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = isError(cause) ? cause.message : String(cause);
   const what = `log: writing ${markPath(directory)} failed (${reason})`;
-  return new RheaError("DISK_FAILED", `${what}: stopping the process; check the disk before restarting it`, { cause });
+  return new RheaError("DISK_FAILED", `${what}: stopping the process; ${fileAdvice(cause)} before restarting it`, {
+    cause,
+  });
 }
 
 function* summaries(table: GroupTable): Generator<GroupSummary> {

@@ -1,4 +1,4 @@
-import { RheaError, type Disk, type Logger } from "@rhea/common";
+import { isError, RheaError, type Disk, type Logger } from "@rhea/common";
 import type { Entry } from "../core/types.js";
 import type { FramePipeline } from "./frame-pipeline.js";
 import type { GroupTable } from "./group-records.js";
@@ -79,7 +79,7 @@ export class Purger {
       }
     } catch (cause) {
       if (pipeline.failure !== undefined) return;
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = isError(cause) ? cause.message : String(cause);
       pipeline.fail(
         new RheaError("DISK_FAILED", `log: removing old segments failed (${reason}): the process stops`, { cause }),
       );

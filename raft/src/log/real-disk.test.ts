@@ -39,4 +39,9 @@ describe("the log on a real disk", () => {
     assert.deepEqual(dumpLog(again), before);
     await again.close();
   });
+
+  it("does not blame the disk for a logger that lacks a method", async () => {
+    const options = { disk: nodeDisk, directory: at("log"), clock: nodeClock, onFailed: () => undefined };
+    await assert.rejects(openLog({ ...options, logger: {} as never }), { code: "INTERNAL", message: /not a function/ });
+  });
 });

@@ -15,7 +15,7 @@
  * marked corrupt, and the others start. If those groups cannot be identified, the whole log is rejected. `damage.ts`
  * has the rules.
  */
-import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
+import { fileAdvice, RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
 import { markPath, readMark, type Mark, type MarkResult } from "./durable-mark.js";
 import { mayHoldFrames } from "./frame-codec.js";
 import { refuseLog } from "./damage.js";
@@ -228,7 +228,8 @@ async function awaitValidSegment(
 }
 
 function unreadableFile(path: string, cause: unknown): RheaError {
-  return new RheaError("DISK_FAILED", `${path}: reading the log failed: check the disk`, { cause });
+  const what = `${path}: reading the log failed (${RheaError.from(cause).message})`;
+  return new RheaError("DISK_FAILED", `${what}: ${fileAdvice(cause)}`, { cause });
 }
 
 /** Whether a bad header is all that the file holds: nothing was ever written behind it. */

@@ -1,4 +1,4 @@
-import { InvariantError, type Logger } from "@rhea/common";
+import { isRangeError, InvariantError, type Logger } from "@rhea/common";
 import type { HardState } from "../core/types.js";
 import { viewOf } from "./byte-io.js";
 import { boundDamage, isTorn, refuseLog, salvageFrame, type DamageSite } from "./damage.js";
@@ -211,7 +211,7 @@ export class Replay {
       this.#table.apply(record, corruptPeer);
     } catch (error) {
       // RangeError: the body is shorter than its kind needs.
-      if (!(error instanceof InvariantError || error instanceof RangeError)) throw error;
+      if (!(error instanceof InvariantError || isRangeError(error))) throw error;
       this.#markCorrupt(groupId, `${segment.path} offset ${offset}: ${error.message}`);
     }
     return length;

@@ -1,6 +1,6 @@
 /** Evaluates the CRDs' CEL rules as the API server does, for clusters that no API server guards. */
-import { createRequire } from "node:module";
 import type * as Cel from "@marcbachmann/cel-js";
+import { loadCel } from "../../lazy/cel.cjs";
 import type { CelRule } from "./gen/rhea-cluster.js";
 import { quantityValue } from "./quantity.js";
 
@@ -19,7 +19,7 @@ let environment: Cel.Environment | undefined;
  * file.
  */
 function createEnvironment(): Cel.Environment {
-  const { Environment } = createRequire(import.meta.url)("@marcbachmann/cel-js") as typeof Cel;
+  const { Environment } = loadCel();
   return new Environment({ unlistedVariablesAreDyn: true, enableOptionalTypes: true })
     .registerType("Quantity", Quantity)
     .registerFunction("quantity(string): Quantity", (text: string) => new Quantity(text))

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { RheaError } from "@rhea/common";
+import { isError, RheaError } from "@rhea/common";
 import { ClassicLevel } from "classic-level";
 import { dataDirectoryOf } from "../process/config.js";
 
@@ -48,6 +48,6 @@ export async function lockStoppedStore(storeDirectory: string): Promise<HeldLock
 }
 
 function isLocked(error: unknown): boolean {
-  const cause = error instanceof Error ? error.cause : undefined;
-  return cause instanceof Error && "code" in cause && cause.code === "LEVEL_LOCKED";
+  const cause = isError(error) ? error.cause : undefined;
+  return isError(cause) && "code" in cause && cause.code === "LEVEL_LOCKED";
 }

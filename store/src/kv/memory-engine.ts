@@ -3,7 +3,15 @@
  * rewritten as a base (the whole map) once it is mostly dead. A batch counts only when its frame is fsynced, so the
  * guarantees are those of the interface.
  */
-import { createOrderedMap, RheaError, type Disk, type DiskFile, type KeyRange, type OrderedMap } from "@rhea/common";
+import {
+  isError,
+  createOrderedMap,
+  RheaError,
+  type Disk,
+  type DiskFile,
+  type KeyRange,
+  type OrderedMap,
+} from "@rhea/common";
 import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot } from "./engine.js";
 import { decodeFrame, encodeFrame, hasFrameAfter, type JournalOperation } from "./journal.js";
 import { ALL_KEYS, RangeSet } from "./range-set.js";
@@ -175,7 +183,7 @@ class MemoryKv implements KvEngine {
       this.#apply(operations);
       if (this.#fileBytes > this.#rewriteBytes && this.#fileBytes > 2 * this.#liveBytes) await this.#rewrite();
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = isError(error) ? error.message : String(error);
       this.#failure = new RheaError(
         "DISK_FAILED",
         `${this.#directory}: could not write a batch: ${message}; the process must stop`,

@@ -6,9 +6,9 @@
  * make replicas diverge (docs/internals/procedures.md#known-limits).
  */
 import { createHash } from "node:crypto";
-import { createRequire } from "node:module";
 import type * as Acorn from "acorn";
 import { RheaError, requireDecoded } from "@rhea/common";
+import { loadAcorn } from "../../lazy/acorn.cjs";
 import { nameProblem } from "@rhea/proto";
 import type { Procedure } from "../base/api.js";
 import { PROPERTIES } from "./built-ins.js";
@@ -106,7 +106,7 @@ function compile({ file, text: given }: Source): Procedure {
 
 function parse(file: string, text: string, onComment: Acorn.Comment[] = []): Acorn.Program {
   // Loaded when it is needed: most stores have no procedures, and start faster.
-  const acorn = createRequire(import.meta.url)("acorn") as typeof Acorn;
+  const acorn = loadAcorn();
   try {
     return acorn.parse(text, { ...LANGUAGE, onComment });
   } catch (cause) {

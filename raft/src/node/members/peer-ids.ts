@@ -7,6 +7,9 @@
 import { createHash } from "node:crypto";
 import type { PeerInfo } from "../peer-info.js";
 
+/** The members of a group, as far as somebody knows them. */
+export type Configuration = readonly PeerInfo[];
+
 /**
  * Initial members whose indexes repeat are numbered from above this. Their usual indexes are thus no peer IDs, and are
  * not taken for such when a member is added later.
@@ -32,7 +35,7 @@ export function repeatedId(ids: readonly number[]): number | undefined {
  * order. Indexes are preserved, and members without one get 1, 2, ... along their addresses. If an index repeats, all
  * members get 901, 902, ... instead.
  */
-export function firstPeers(configuration: readonly PeerInfo[]): PeerInfo[] {
+export function firstPeers(configuration: Configuration): PeerInfo[] {
   const sorted = configuration.toSorted(({ address: a = "" }, { address: b = "" }) => (a < b ? -1 : a > b ? 1 : 0));
   const ids = sorted.map(({ peerId }) => peerId);
   if (repeatedId(ids) !== undefined) return sorted.map((peer, at) => ({ ...peer, peerId: MAX_SHARED_INDEX + 1 + at }));

@@ -6,7 +6,7 @@
  * forbids it because this disk is a copy. Only an `initial` message, which describes its group, can create a peer. A
  * `snap` message in a batch is ignored, since the core may see one only after its files are staged.
  */
-import { RheaError, rateLimitedLogger, type Logger } from "@rhea/common";
+import { isRangeError, RheaError, rateLimitedLogger, type Logger } from "@rhea/common";
 import type { HeartbeatAckItem, HeartbeatItem, ProcessCondition, RaftBatch, RaftMessage } from "@rhea/proto";
 import type { VoteFloors } from "../../stale-disk/vote-floors.js";
 import { makeMessage } from "../../core/index.js";
@@ -56,7 +56,7 @@ export class MessageRouter {
       this.#takeItems(fromStore, incarnation, batch);
     } catch (error) {
       // The core rejects invalid numbers before it changes any state, so a malformed message is not fatal.
-      if (!(error instanceof RangeError)) throw error;
+      if (!isRangeError(error)) throw error;
       this.#logger.log("error", "dropped a malformed message", { fromStore, why: error.message });
     }
   }

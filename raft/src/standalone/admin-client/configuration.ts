@@ -4,10 +4,9 @@
  */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo } from "../../node/index.js";
-import { storeIdOf } from "../../node/members/peer-ids.js";
+import { storeIdOf, type Configuration } from "../../node/members/peer-ids.js";
 
-/** The members of a group, as far as somebody knows them. */
-export type Configuration = readonly PeerInfo[];
+export type { Configuration };
 
 // An IPv6 address stands in brackets.
 const PEER = /^(\[[^\]\s]+\]|[^:\s[\],/]+):(\d{1,5})(?::(\d{0,16}))?(?::(-?\d{1,9}))?(\/learner)?$/;

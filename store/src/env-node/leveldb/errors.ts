@@ -1,13 +1,13 @@
 /** Translates the errors of classic-level. */
-import { RheaError } from "@rhea/common";
+import { isError, RheaError } from "@rhea/common";
 
 function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
+  return isError(error) && "code" in error ? String(error.code) : "";
 }
 
 function messageOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  return error.cause instanceof Error ? `${error.message}: ${error.cause.message}` : error.message;
+  if (!isError(error)) return String(error);
+  return isError(error.cause) ? `${error.message}: ${error.cause.message}` : error.message;
 }
 
 /**
@@ -23,7 +23,7 @@ export function damagedError(file: string, problem: string, cause?: unknown): Rh
 
 export function openError(directory: string, error: unknown): RheaError {
   if (error instanceof RheaError && error.code !== "INTERNAL") return error;
-  const code = codeOf(error instanceof Error && error.cause !== undefined ? error.cause : error);
+  const code = codeOf(isError(error) && error.cause !== undefined ? error.cause : error);
   if (code === "LEVEL_LOCKED") {
     return new RheaError("LOCKED", `${directory}: another process has this directory open; stop it first`, {
       cause: error,

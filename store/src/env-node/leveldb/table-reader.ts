@@ -4,7 +4,7 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { open, type FileHandle } from "node:fs/promises";
-import { firstWhere } from "@rhea/common";
+import { isRangeError, firstWhere } from "@rhea/common";
 import { ByteCursor } from "./byte-cursor.js";
 import { maskedCrc32c } from "./crc32c.js";
 import { uncompress } from "./snappy.js";
@@ -64,7 +64,7 @@ export function* readTable(path: string, scan: TableScan): Generator<TableRow, u
       try {
         return decode();
       } catch (error) {
-        if (!(error instanceof RangeError)) throw error;
+        if (!isRangeError(error)) throw error;
         scan.onDamaged(path);
         return [];
       }
@@ -120,7 +120,7 @@ export async function* sampleTable(path: string, offsets: readonly number[]): As
       yield { key: row.key, value, storedBytes: (row.valueEnd - (rows[at - 1]?.valueEnd ?? 0)) * ratio };
     }
   } catch (error) {
-    if (!(error instanceof RangeError) && (error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    if (!isRangeError(error) && (error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   } finally {
     await file?.close();
   }

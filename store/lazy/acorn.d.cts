@@ -1,0 +1,3 @@
+import type * as Acorn from "acorn" with { "resolution-mode": "import" };
+
+export function loadAcorn(): typeof Acorn;

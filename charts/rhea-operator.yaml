@@ -2706,6 +2706,13 @@ spec:
                 description: TlsSpec configures certificates for all components and
                   clients.
                 properties:
+                  additionalCAs:
+                    description: Further CAs whose certificates are accepted, in PEM.
+                      Each can issue an administrator. List the CA that signs the
+                      certificates, not its root. Changes need no restart.
+                    maxLength: 32768
+                    pattern: '-----BEGIN CERTIFICATE-----'
+                    type: string
                   enabled:
                     description: Encrypts traffic and requires a certificate on all
                       ports except the status ports. Immutable. Defaults to true.
@@ -2738,6 +2745,9 @@ spec:
                 - fieldPath: .issuerSecret
                   message: 'tls.issuerSecret requires TLS: remove it, or enable TLS'
                   rule: '!has(self.issuerSecret) || !has(self.enabled) || self.enabled'
+                - fieldPath: .additionalCAs
+                  message: 'tls.additionalCAs requires TLS: remove it, or enable TLS'
+                  rule: '!has(self.additionalCAs) || !has(self.enabled) || self.enabled'
               userIds:
                 description: Fixed runs pods as user and group 65532. Platform omits
                   runAsUser, runAsGroup and fsGroup, so that OpenShift can assign
@@ -4660,4 +4670,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 3d9e02178922a95bf6293c7737e8e728da49d7765c9660aad71c03df9cebd8cb
+# checksum: 2b2553d94d700f3341cef84bbb0b6c12740f9e11b70672860914ebd8b6d247b9

@@ -739,6 +739,9 @@ spec:
                     - rule: "!has(self.issuerSecret) || !has(self.enabled) || self.enabled"
                       message: "tls.issuerSecret requires TLS: remove it, or enable TLS"
                       fieldPath: .issuerSecret
+                    - rule: "!has(self.additionalCAs) || !has(self.enabled) || self.enabled"
+                      message: "tls.additionalCAs requires TLS: remove it, or enable TLS"
+                      fieldPath: .additionalCAs
                   properties:
                     enabled:
                       description: Encrypts traffic and requires a certificate on all ports except the status ports. Immutable. Defaults to true.
@@ -748,6 +751,11 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
+                    additionalCAs:
+                      description: Further CAs whose certificates are accepted, in PEM. Each can issue an administrator. List the CA that signs the certificates, not its root. Changes need no restart.
+                      type: string
+                      maxLength: 32768
+                      pattern: "-----BEGIN CERTIFICATE-----"
                     leafValidDays:
                       description: Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90.
                       type: integer

@@ -7,7 +7,7 @@ import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RAFT_PORT_OFFSET, callerUri, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
-import { createCa, issue } from "@rhea/operator";
+import { createCa, describeCertificate, issue, type KeyPair } from "@rhea/operator";
 import { freeAddresses } from "./hand-cluster.js";
 import { killAll, launch, PROGRAMS, until, type Running } from "./process.js";
 
@@ -28,7 +28,8 @@ export class TlsCluster {
   readonly flags: Record<string, readonly string[]> = {};
   readonly dnsNames: string[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), "rhea-e2e-roles-"));
-  readonly #ca = createCa({ name: "test", ...validity() });
+  #ca = createCa({ name: "test", ...validity() });
+  #caFile: string | undefined;
   readonly #clients: RheaClient[] = [];
   readonly #storeNodeFlags: readonly string[];
   readonly #storeFlags: readonly string[];
@@ -39,6 +40,12 @@ export class TlsCluster {
     this.#host = host;
     this.#storeFlags = storeFlags;
     this.#storeNodeFlags = storeNodeFlags;
+  }
+
+  /** Replaces the generated CA, and sets the text of all CA files. Call it before `open`. */
+  useCa(ca: KeyPair, caFile: string): void {
+    this.#ca = Promise.resolve(ca);
+    this.#caFile = caFile;
   }
 
   /** Picks the members' addresses, and returns `extra` more that differ from them. */
@@ -74,8 +81,15 @@ export class TlsCluster {
   }
 
   /** An empty role: a certificate from before roles. A revocation up to `revokedBeforeMs` does not cover it. */
-  async certificate(role: string, name: string, clusterId = CLUSTER_ID, revokedBeforeMs = 0): Promise<TlsFiles> {
-    const ca = await this.#ca;
+  async certificate(
+    role: string,
+    name: string,
+    clusterId = CLUSTER_ID,
+    revokedBeforeMs = 0,
+    signer?: KeyPair,
+  ): Promise<TlsFiles> {
+    const own = await this.#ca;
+    const ca = signer ?? own;
     const names = {
       commonName: name,
       dnsNames: this.dnsNames,
@@ -89,8 +103,8 @@ export class TlsCluster {
       return join(directory, file);
     };
     return {
-      caFile: write("ca.crt", ca.certPem),
-      certFile: write("tls.crt", certPem),
+      caFile: write("ca.crt", this.#caFile ?? own.certPem),
+      certFile: write("tls.crt", certPem + (describeCertificate(ca.certPem).isSelfSigned ? "" : ca.certPem)),
       keyFile: write("tls.key", keyPem),
     };
   }

@@ -135,6 +135,10 @@ spec:
   tls:
     enabled: true
     issuerSecret: rhea-issuer
+    additionalCAs: |
+      -----BEGIN CERTIFICATE-----
+      ...
+      -----END CERTIFICATE-----
     leafValidDays: 90
     revokeAdminCertificatesBefore: "2026-01-01T00:00:00Z"
   users:

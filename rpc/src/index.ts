@@ -9,6 +9,7 @@ export { checkGuestAuthorities } from "./auth/guest-ca-check.js";
 export { memberNet } from "./member-net.js";
 export { startStatusServer } from "./status-server.js";
 export type { StatusPage } from "./status-server.js";
+export { CaFile, ISSUER_MARK, describeOtherIssuer, trustAnchorOf } from "./tls/ca-file.js";
 export { FILTERED_TLS_1_2, isSignedBy } from "./tls/handshake-filter.js";
 export { ConnectionLimit } from "./limits/connection-limit.js";
 export { checkServerIdentity } from "./tls/server-identity.js";

@@ -7,7 +7,14 @@ import type { Socket } from "node:net";
 import { createSecureContext, createServer } from "node:tls";
 import type { SecureContext, SecureContextOptions, Server, TLSSocket, TlsOptions } from "node:tls";
 import { RheaError, asBuffer, type Logger, type TlsFiles } from "@rhea/common";
-import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, setReadableHighWaterMark, throttleTlsReads } from "@rhea/rpc";
+import {
+  FILTERED_TLS_1_2,
+  TlsSource,
+  checkChainLimits,
+  setReadableHighWaterMark,
+  throttleTlsReads,
+  trustAnchorOf,
+} from "@rhea/rpc";
 import type { KeyspaceRoute } from "@rhea/proto";
 import type { Verification } from "./client-certificate.js";
 
@@ -37,11 +44,6 @@ interface Dependencies {
 /** A paused socket must stop at once. By default, a TLS socket buffers up to 65,536 one-byte records. */
 const HIGH_WATER_MARK = 1;
 const MAX_CACHED_CONTEXTS = 1_024;
-/**
- * What `openssl x509 -addtrust clientAuth` appends. It lets an issuing CA be a trust anchor without its root, as in
- * etcd.
- */
-const TRUSTED_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
 
 export class TlsListener {
   /** Stops polling the certificate files. */
@@ -155,15 +157,11 @@ export class TlsListener {
   }
 }
 
-/** Returns PEM. Tenants supply CAs, so this throws for those that exceed the size limits of client certificates. */
+/**
+ * Returns PEM in which an issuing CA is trusted without its root, as in etcd. Tenants supply CAs, so this throws for
+ * those that exceed the size limits of client certificates.
+ */
 function trustAnchors(cas: readonly Uint8Array[]): string {
   for (const der of cas) checkChainLimits([asBuffer(der)]);
-  return cas
-    .map((der) =>
-      Buffer.concat([der, TRUSTED_FOR_CLIENTS])
-        .toString("base64")
-        .replace(/.{1,64}/g, "$&\n"),
-    )
-    .map((lines) => `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`)
-    .join("");
+  return cas.map(trustAnchorOf).join("");
 }

@@ -13,7 +13,7 @@ import type { Socket } from "node:net";
 import { createSecureContext, type PeerCertificate, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { callerOf, callerUri, type Logger, type TlsFiles } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
-import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, throttleTlsReads } from "@rhea/rpc";
+import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, describeOtherIssuer, throttleTlsReads } from "@rhea/rpc";
 import { Problem } from "../http/problem.js";
 import { unauthenticated } from "./bearer-token.js";
 
@@ -24,8 +24,8 @@ interface Peer {
   readonly user: string;
   readonly notBeforeMs: number;
   readonly expiresMs: number;
-  /** The trusted CAs that issued it, or all trusted CAs if an intermediate did. Each must remain trusted. */
-  readonly issuers: readonly X509Certificate[];
+  /** The CA that vouches for it, and must remain an issuer. */
+  readonly issuer: X509Certificate;
 }
 
 export class HttpsListener {
@@ -107,6 +107,8 @@ export class HttpsListener {
       return unauthenticated(
         `the client certificate is not valid for this cluster's CA: ${String(socket.authorizationError)}`,
       );
+    const issuer = this.#source.material.cas.issuerOf(socket);
+    if (issuer === undefined) return unauthenticated(`the client certificate ${describeOtherIssuer(socket)}`);
     const caller = callerOf(certificate.subjectAltName);
     if (caller?.role !== "client" || caller.clusterId !== this.#clusterId) {
       const expected = callerUri({ clusterId: this.#clusterId, role: "client", name: "USER" });
@@ -117,20 +119,17 @@ export class HttpsListener {
         caller?.role ? { caller: { user: named } } : {},
       );
     }
-    const { trusted } = this.#source.material;
-    const direct = trusted.filter((ca) => certificate.checkIssued(ca));
     return {
       user: caller.name,
       notBeforeMs: Date.parse(certificate.validFrom),
       expiresMs: Date.parse(certificate.validTo),
-      issuers: direct.length > 0 ? direct : trusted,
+      issuer,
     };
   }
 
-  #isOutdated({ expiresMs, issuers }: Peer): boolean {
-    const { trusted } = this.#source.material;
-    const isTrusted = (issuer: X509Certificate) => trusted.some((ca) => ca.fingerprint256 === issuer.fingerprint256);
-    return expiresMs < nodeClock.wallMs() || !issuers.every(isTrusted);
+  #isOutdated({ expiresMs, issuer }: Peer): boolean {
+    const { issuers } = this.#source.material.cas;
+    return expiresMs < nodeClock.wallMs() || !issuers.some((ca) => ca.fingerprint256 === issuer.fingerprint256);
   }
 }
 

@@ -140,7 +140,12 @@ export interface DesiredCluster {
   readonly pause?: { readonly untilMs?: number; readonly reason: string };
   readonly suspend: boolean;
   readonly deletionPolicy: "Retain" | "Delete";
-  readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
+  readonly tls: {
+    readonly isEnabled: boolean;
+    readonly issuerSecret?: string;
+    readonly additionalCas?: string;
+    readonly leafValidMs: number;
+  };
   /** The users, without the fields that PD does not store. */
   readonly users: readonly Omit<UserSpec, "secretNamespaces" | "serviceAccounts" | "revokeCertificatesBefore">[];
   /** The certificates to revoke: the administrator's where `user` is absent. `beforeMs` may be in the future. */
@@ -226,6 +231,7 @@ export function resolveCluster(
     tls: {
       isEnabled: tls.enabled ?? true,
       ...(tls.issuerSecret === undefined ? {} : { issuerSecret: tls.issuerSecret }),
+      ...(tls.additionalCAs === undefined ? {} : { additionalCas: tls.additionalCAs }),
       leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
     },
     users: (cluster.spec.users ?? []).map(

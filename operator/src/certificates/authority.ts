@@ -2,7 +2,17 @@
  * Parses the Secret of a cluster's certificate authority (CA), and that of a user-provided CA. Damaged contents block
  * the planner.
  */
-import { describe, isPair, isSignedBy, splitPem, type CertificateInfo } from "./parse.js";
+import {
+  bundle,
+  formatChains,
+  isSameBundle,
+  readAdditionalCas,
+  readCertificates,
+  readChains,
+  withAncestors,
+  type Chain,
+} from "./ca-bundle.js";
+import { describe, isPair, isSignedBy, type CertificateInfo } from "./parse.js";
 
 /** A Kubernetes Secret: its texts, decoded, and its annotations. */
 export interface SecretContent {
@@ -12,8 +22,7 @@ export interface SecretContent {
 
 /** A CA with its chain. */
 export interface Authority {
-  /** The signing certificate, followed by its intermediates and roots unless it is self-signed. */
-  readonly certificates: readonly string[];
+  readonly certificates: Chain;
   /** Describes the issuer's certificate. */
   readonly info: CertificateInfo;
   /** Absent: known and trusted, but it cannot issue. */
@@ -32,43 +41,12 @@ type AuthorityState =
       /** Set while it is distributed to trust bundles, before it becomes active. */
       readonly next: Authority | undefined;
       /** Authorities before the active one that are still trusted. */
-      readonly old: readonly string[];
+      readonly old: readonly Chain[];
     };
-
-/** Concatenates certificates in order, without duplicates. */
-export function bundle(...lists: readonly (readonly string[])[]): string[] {
-  const seen = new Set<string>();
-  return lists.flat().filter((certificate) => {
-    const { fingerprint } = describe(certificate);
-    return !seen.has(fingerprint) && seen.add(fingerprint);
-  });
-}
-
-/** Whether two lists hold the same certificates, in whatever order. */
-export function isSameBundle(one: readonly string[], other: readonly string[]): boolean {
-  const key = (list: readonly string[]): string =>
-    [...new Set(list.map((each) => describe(each).fingerprint))].sort().join(" ");
-  return key(one) === key(other);
-}
 
 /** Whether both have the same signing certificate and chain. */
 export function isSameAuthority(one: Authority, other: Authority): boolean {
   return one.info.fingerprint === other.info.fingerprint && isSameBundle(one.certificates, other.certificates);
-}
-
-/** Splits PEM into certificates and checks that each parses. A string says what is wrong. */
-export function readCertificates(text: string | undefined): readonly string[] | string {
-  if (text === undefined || text === "") return "is missing";
-  const certificates = splitPem(text);
-  if (certificates.length === 0 || certificates.length !== text.split("-----BEGIN ").length - 1) {
-    return "is not a list of complete PEM certificates";
-  }
-  try {
-    certificates.forEach((certificate) => describe(certificate));
-  } catch {
-    return "holds a certificate that cannot be read";
-  }
-  return certificates;
 }
 
 /** Parses the CA's Secret. `userCa` is the user-provided CA, whose key is never copied into it. */
@@ -82,7 +60,7 @@ export function readAuthority(secret: SecretContent | undefined, userCa: Authori
     const own = secret.data[`${prefix}.key`];
     if (own !== undefined && !isPair(issuer, own)) return `${prefix}.key does not match ${prefix}.crt`;
     const isUserCa = userCa?.info.fingerprint === info.fingerprint;
-    return { certificates, info, keyPem: own ?? (isUserCa ? userCa.keyPem : undefined) };
+    return { certificates: withAncestors(certificates), info, keyPem: own ?? (isUserCa ? userCa.keyPem : undefined) };
   };
   const active = read("ca");
   const next = secret.data["next-ca.crt"] === undefined ? undefined : read("next-ca");
@@ -90,7 +68,19 @@ export function readAuthority(secret: SecretContent | undefined, userCa: Authori
   if (typeof active === "string") return { kind: "damaged", reason: active };
   if (typeof next === "string") return { kind: "damaged", reason: next };
   if (typeof old === "string") return { kind: "damaged", reason: `old-ca.crt ${old}` };
-  return { kind: "present", active, next, old };
+  return { kind: "present", active, next, old: readChains(secret.data["old-ca.crt"]) };
+}
+
+/**
+ * The CA file of the cluster whose CA Secret holds `data`: its current, next and previous CAs. Empty if it has none.
+ */
+export function caFileOf(data: SecretContent["data"], additionalCas?: string): string {
+  const [active = [], next = []] = ["ca.crt", "next-ca.crt"].map((key) => {
+    const certificates = readCertificates(data[key]);
+    return typeof certificates === "string" ? [] : [withAncestors(certificates)];
+  });
+  const own = [...active, ...next, ...readChains(data["old-ca.crt"])];
+  return own.length === 0 ? "" : formatChains([...own, ...readAdditionalCas(additionalCas)]);
 }
 
 /**
@@ -115,7 +105,7 @@ export function readUserCa(secret: SecretContent | undefined, nowMs: number): Au
   if (info.isSelfSigned) return { certificates: [issuer], info, keyPem };
   const roots = secret.data["ca.crt"] ? readCertificates(secret.data["ca.crt"]) : [];
   if (typeof roots === "string") return `ca.crt ${roots}`;
-  const all = bundle(certificates, roots);
+  const all = withAncestors([...certificates, ...roots]);
   const isCurrent = ({ notBeforeMs, notAfterMs }: CertificateInfo) => notBeforeMs <= nowMs && nowMs < notAfterMs;
   const top = describe(chainOf(all.filter((each) => isCurrent(describe(each)))).at(-1) ?? issuer);
   if (top.isSelfSigned) return { certificates: all, info, keyPem };

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import { checkChainLimits } from "@rhea/rpc";
-import { readCertificates } from "./authority.js";
+import { readCertificates } from "./ca-bundle.js";
 
 /** A keyspace trusts eight CAs, and the operator needs two during a rotation. */
 const MAX_CAS = 6;

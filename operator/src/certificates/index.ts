@@ -6,6 +6,8 @@
 export { createCa, issue } from "./issue.js";
 export type { KeyPair } from "./issue.js";
 export { describe as describeCertificate } from "./parse.js";
+export { caFileOf } from "./authority.js";
+export { checkAdditionalCas } from "./ca-bundle.js";
 export type { SecretContent } from "./authority.js";
 export { DEFAULT_CERTIFICATE_POLICY } from "./input.js";
 export type { CertificateInput, DesiredLeaf } from "./input.js";

@@ -50,6 +50,8 @@ export interface CertificateInput {
   readonly userCa?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
   /** Why the user's authority failed `validateUserCa`. */
   readonly userCaError?: string | undefined;
+  /** `tls.additionalCAs`: further issuers in PEM, which every ca.crt gets. */
+  readonly additionalCas?: string | undefined;
   /**
    * Trust bundles outside this cluster that verify its certificates. A new CA is activated only when all contain it.
    */

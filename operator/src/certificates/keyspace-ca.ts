@@ -5,7 +5,8 @@
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import type { Rng } from "@rhea/common";
-import { readAuthority, readCertificates, type Authority } from "./authority.js";
+import { readAuthority, type Authority } from "./authority.js";
+import { readCertificates } from "./ca-bundle.js";
 import { describe, isPair, isSignedBy, splitPem } from "./parse.js";
 import { DEFAULT_CERTIFICATE_POLICY as POLICY } from "./input.js";
 import { createCa, issue, type KeyPair } from "./issue.js";
@@ -34,7 +35,7 @@ export function readKeyspaceCa(
   const { active, old } = state;
   const [certPem = ""] = active.certificates;
   if (active.keyPem === undefined) return "ca.key is missing";
-  const all = [certPem, ...old];
+  const all = [certPem, ...old.flat()];
   if (all.map((each) => describe(each)).some(({ isCa, subject }) => !isCa || subject !== `CN=${name}`))
     return `it holds what is not a CA with the subject CN=${name}`;
   return {

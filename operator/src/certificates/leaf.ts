@@ -6,7 +6,8 @@
  * active CA has no key to sign another.
  */
 import type { Authority, SecretContent } from "./authority.js";
-import { intermediatesPem, isSameBundle, readCertificates } from "./authority.js";
+import { intermediatesPem } from "./authority.js";
+import { formatChains, readCertificates, type Chain } from "./ca-bundle.js";
 import { canonicalAddress, describe, isPair, isSignedBy, type CertificateInfo } from "./parse.js";
 import type { CertificateInput, DesiredLeaf } from "./input.js";
 import type { CertificateRequest, KeyPair } from "./issue.js";
@@ -95,20 +96,26 @@ function writtenMsOf(secret: SecretContent | undefined, { nowMs, policy }: Certi
   return ms <= nowMs + policy.propagationMs ? ms : undefined;
 }
 
+/** Ignores the order, which changes when a CA is activated. */
+function isSameCaFile(one: string, other: string): boolean {
+  const entriesOf = (pem: string) => pem.split(/(?<=-----END CERTIFICATE-----\n)/);
+  return isSameSet(entriesOf(one), entriesOf(other));
+}
+
 /** `trust` is what the Secret's ca.crt must hold. */
 export function checkLeaf(
   wanted: DesiredLeaf,
   input: CertificateInput,
   active: Authority,
-  trust: readonly string[],
+  trust: readonly Chain[],
 ): Leaf {
   const { name } = wanted;
   const secret = input.leaves.get(name);
   const own = readCertificates(secret?.data["tls.crt"]);
   const [certificate] = typeof own === "string" ? [] : own;
   const info = certificate === undefined ? undefined : describe(certificate);
-  const currentBundle = readCertificates(secret?.data["ca.crt"]);
-  const trusts = typeof currentBundle !== "string" && isSameBundle(currentBundle, trust);
+  const caFile = formatChains(trust);
+  const trusts = isSameCaFile(secret?.data["ca.crt"] ?? "", caFile);
   const writtenMs = writtenMsOf(secret, input);
   const due = reasonToIssue(wanted, input, active, secret, info);
   const canIssue = active.keyPem !== undefined;
@@ -123,7 +130,7 @@ export function checkLeaf(
     action = {
       ...common,
       reason: due,
-      data: { "ca.crt": trust.join("") },
+      data: { "ca.crt": caFile },
       annotations: rotateCertificates === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: rotateCertificates },
       issue: {
         ca: { certPem: active.certificates[0] ?? "", keyPem: active.keyPem },
@@ -137,7 +144,7 @@ export function checkLeaf(
     action = {
       ...common,
       reason: stale,
-      data: { "ca.crt": trust.join(""), "tls.crt": crt, "tls.key": key },
+      data: { "ca.crt": caFile, "tls.crt": crt, "tls.key": key },
       annotations: remembered === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: remembered },
       issue: undefined,
     };

@@ -1,8 +1,11 @@
 /** Parses PEM certificates, and checks key pairs and signatures, for the certificate planner. */
 import { X509Certificate, createHash, createPrivateKey } from "node:crypto";
+import { CaFile } from "@rhea/rpc";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+/** The critical extension basicConstraints with CA:TRUE and pathlen:0, in DER. */
+const PATH_LENGTH_ZERO = Buffer.from("0603551d130101ff040830060101ff020100", "hex");
 
 /** The extended key usage. */
 export type Usage = "server" | "client" | "both";
@@ -23,6 +26,8 @@ export interface CertificateInfo {
   /** Whether it may sign certificates. */
   readonly isCa: boolean;
   readonly isSelfSigned: boolean;
+  /** It is a CA that may sign no other CA, like those that the operator generates. */
+  readonly signsOnlyLeaves: boolean;
   /** Absent: neither. */
   readonly usages: Usage | undefined;
 }
@@ -91,9 +96,19 @@ export const describe = memoize((certPem): CertificateInfo => {
     fingerprint: createHash("sha256").update(certificate.raw).digest("hex"),
     isCa: certificate.ca,
     isSelfSigned: certificate.checkIssued(certificate) && certificate.verify(certificate.publicKey),
+    signsOnlyLeaves: certificate.raw.includes(PATH_LENGTH_ZERO),
     usages: usagesOf(certificate),
   };
 });
+
+/** Reads a CA file as stores and clients do. Throws if a certificate cannot be read. */
+export const parseCaFile = memoize(
+  (pem): CaFile =>
+    new CaFile(
+      pem,
+      splitPem(pem).map((each) => new X509Certificate(each)),
+    ),
+);
 
 /** Whether the private key belongs to the first certificate of the text. False for what cannot be read. */
 export const isPair = memoize((certPem, keyPem): boolean => {

@@ -23,7 +23,8 @@
  * - The CA Secret is unreadable or inconsistent: the phase is `damaged`, and nothing is written.
  */
 import type { Authority } from "./authority.js";
-import { bundle, isSameAuthority, isSameBundle, readAuthority, readCertificates, readUserCa } from "./authority.js";
+import { caFileOf, isSameAuthority, readAuthority, readUserCa } from "./authority.js";
+import { bundle, formatChains, isSameBundle, readChains, type Chain } from "./ca-bundle.js";
 import type { CertificateInput, CertificatePolicy } from "./input.js";
 import { ANNOTATIONS, checkLeaf, type LeafAction } from "./leaf.js";
 
@@ -104,9 +105,9 @@ function decide(input: CertificateInput): CertificatePlan {
   const { active, next, old } = state;
   const phase = next !== undefined ? "distributing" : old.length > 0 ? "replacing" : "steady";
   const isExpired = active.info.notAfterMs <= nowMs;
-  const trust = bundle(active.certificates, next?.certificates ?? [], old);
+  const trust = readChains(caFileOf(input.ca?.data ?? {}, input.additionalCas));
   const leaves = input.wanted.map((wanted) =>
-    checkLeaf(wanted, input, active, bundle(trust, parseOrEmpty(wanted.extraCas))),
+    checkLeaf(wanted, input, active, [...trust, ...readChains(wanted.extraCas)]),
   );
   const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
   const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
@@ -128,7 +129,8 @@ function decide(input: CertificateInput): CertificatePlan {
     // Activation discards the old key, so the next CA must be able to sign.
     const isDue = next?.keyPem !== undefined && isDistributed && (isExpired || readyMs <= nowMs);
     const awaited = isDue && !isExpired ? missingTrustReason(input, next) : undefined;
-    if (isDue && awaited === undefined) return { ...report, actions: [activate(input)], nextMs: nowMs };
+    if (isDue && awaited === undefined)
+      return { ...report, actions: [activate(input, [...old, active.certificates])], nextMs: nowMs };
     return { ...report, blocked: refusal ?? awaited, actions: writes, nextMs: Math.min(readyMs, dueMs) };
   }
   if (phase === "replacing" && writes.length === 0) {
@@ -140,15 +142,10 @@ function decide(input: CertificateInput): CertificatePlan {
   return { ...report, actions: writes, nextMs: dueMs };
 }
 
-function parseOrEmpty(pem: string | undefined): readonly string[] {
-  const certificates = readCertificates(pem);
-  return typeof certificates === "string" ? [] : certificates;
-}
-
 /** Says who would refuse the certificates of the next CA; undefined: nobody. */
 function missingTrustReason({ externalTrust = [] }: CertificateInput, next: Authority | undefined): string | undefined {
   const lacks = (trusted: readonly string[]) => !isSameBundle(trusted, bundle(trusted, next?.certificates ?? []));
-  const missing = externalTrust.filter(({ pem }) => lacks(parseOrEmpty(pem))).map(({ owner }) => owner);
+  const missing = externalTrust.filter(({ pem }) => lacks(readChains(pem).flat())).map(({ owner }) => owner);
   if (missing.length === 0) return undefined;
   return `the new CA is used once it has reached ${missing.join(", ")}: check the mode and status there`;
 }
@@ -163,7 +160,7 @@ function rotationReason(
   userCa: UserCa,
   active: Authority,
   next: Authority | undefined,
-  old: readonly string[],
+  old: readonly Chain[],
 ): string | undefined {
   if (userCa.kind === "refused") return undefined;
   if (userCa.kind === "usable") {
@@ -190,11 +187,11 @@ function bootstrapCa(input: CertificateInput, userCa: UserCa): CaAction {
   const common = { kind: "write-ca", name: input.caName, annotations: rotationAnnotations(input) } as const;
   // Skip bundles that include another cluster's CAs, which must never be adopted as this cluster's.
   const own = input.wanted.filter(({ extraCas }) => extraCas === undefined);
-  const found = bundle(...own.map(({ name }) => parseOrEmpty(input.leaves.get(name)?.data["ca.crt"])));
-  const [first, ...others] = found;
+  const found = own.flatMap(({ name }) => readChains(input.leaves.get(name)?.data["ca.crt"]));
+  const [first, ...others] = readChains(formatChains(found));
   if (first === undefined)
     return { ...common, step: "create", reason: "there is none", ...addNextCa("ca", userCa, {}) };
-  const data = { "ca.crt": first, ...(others.length === 0 ? {} : { "old-ca.crt": others.join("") }) };
+  const data = { "ca.crt": first.join(""), ...(others.length === 0 ? {} : { "old-ca.crt": formatChains(others) }) };
   const reason = `Secret ${input.caName} is gone, but certificates of its CA are in use`;
   return { ...common, step: "distribute", reason, ...addNextCa("next-ca", userCa, data) };
 }
@@ -211,15 +208,19 @@ function distribute(input: CertificateInput, userCa: UserCa, reason: string): Ca
   return { ...common, annotations: rotationAnnotations(input), ...addNextCa("next-ca", userCa, data) };
 }
 
-function activate(input: CertificateInput): CaAction {
+function activate(input: CertificateInput, retired: readonly Chain[]): CaAction {
   const { data, annotations } = input.ca ?? { data: {}, annotations: {} };
-  const { "ca.crt": crt = "", "next-ca.crt": nextCrt = "", "next-ca.key": nextKey, "old-ca.crt": old = "" } = data;
+  const { "next-ca.crt": nextCrt = "", "next-ca.key": nextKey } = data;
   return {
     kind: "write-ca",
     step: "activate",
     name: input.caName,
     reason: "every certificate's Secret holds both CAs",
-    data: { "ca.crt": nextCrt, "old-ca.crt": old + crt, ...(nextKey === undefined ? {} : { "ca.key": nextKey }) },
+    data: {
+      "ca.crt": nextCrt,
+      "old-ca.crt": formatChains(retired),
+      ...(nextKey === undefined ? {} : { "ca.key": nextKey }),
+    },
     annotations,
     make: undefined,
   };

@@ -267,6 +267,13 @@ const SPECS: Rows = [
   ["TLS brought in", { tls: { enabled: false } }, {}, "tls.enabled is immutable"],
   ["another issuer", { tls: { issuerSecret: "a" } }, { tls: { issuerSecret: "b" } }, ACCEPTED],
   ["an issuer without TLS", undefined, { tls: { enabled: false, issuerSecret: "a" } }, "tls.issuerSecret requires TLS"],
+  ["additional CAs", undefined, { tls: { additionalCAs: "-----BEGIN CERTIFICATE-----" } }, ACCEPTED],
+  [
+    "additional CAs without TLS",
+    undefined,
+    { tls: { enabled: false, additionalCAs: "-----BEGIN CERTIFICATE-----" } },
+    "tls.additionalCAs requires TLS",
+  ],
   ["certificates of no day", undefined, { tls: { leafValidDays: 0 } }, "schema"],
 
   ["a larger PD volume", {}, { pd: { storage: { size: "2Gi" } } }, ACCEPTED],

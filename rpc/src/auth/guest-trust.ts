@@ -3,14 +3,11 @@
  * restrict each CA to its own cluster.
  */
 import { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate } from "node:tls";
 import { RheaError, type Logger } from "@rhea/common";
-import { certificateOf } from "../tls/handshake-filter.js";
+import { CaFile } from "../tls/ca-file.js";
 
 /** Per guest. Enough to rotate CAs that have intermediates. */
 const MAX_AUTHORITIES = 12;
-/** The longest chain that a handshake may present (`CHAIN_CERTIFICATES` in `handshake-filter.ts`), plus its root. */
-const MAX_CHAIN = 7;
 
 /** Reads a guest's CAs from PEM. Throws INVALID_ARGUMENT. */
 export function readAuthorities(pem: string): readonly X509Certificate[] {
@@ -37,7 +34,7 @@ export function readAuthorities(pem: string): readonly X509Certificate[] {
 /** The guest CAs that one server trusts. */
 export class GuestTrust {
   readonly #logger: Logger;
-  #guests = new Map<number, { readonly pem: string; readonly authorities: readonly X509Certificate[] }>();
+  #guests = new Map<number, { readonly pem: string; readonly cas: CaFile }>();
   /** Never reset, because a guest's connections can outlive its removal. */
   hadGuests = false;
 
@@ -55,41 +52,21 @@ export class GuestTrust {
     return true;
   }
 
-  all(): readonly X509Certificate[] {
-    return [...this.#guests.values()].flatMap(({ authorities }) => authorities);
+  all(): readonly CaFile[] {
+    return [...this.#guests.values()].map(({ cas }) => cas);
   }
 
   /** Undefined if the cluster is not a guest. */
-  of(clusterId: number | undefined): readonly X509Certificate[] | undefined {
-    return clusterId === undefined ? undefined : this.#guests.get(clusterId)?.authorities;
+  of(clusterId: number | undefined): CaFile | undefined {
+    return clusterId === undefined ? undefined : this.#guests.get(clusterId)?.cas;
   }
 
   #read(clusterId: number, pem: string) {
     try {
-      return { pem, authorities: readAuthorities(pem) };
+      return { pem, cas: new CaFile(pem, readAuthorities(pem)) };
     } catch (error) {
       this.#logger.log("error", "a guest's CAs are not trusted", { clusterId, error: RheaError.from(error).message });
-      return { pem, authorities: [] };
+      return { pem, cas: new CaFile("", []) };
     }
   }
-}
-
-/**
- * Whether signatures lead from a peer's certificate to one of these CAs. Node links a chain by names alone, which
- * anybody can copy.
- */
-export function chainsTo(peer: DetailedPeerCertificate, authorities: readonly X509Certificate[]): boolean {
-  const signs = (issuer: X509Certificate, signed: X509Certificate) =>
-    issuer.ca && signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
-  let link = peer;
-  let certificate = certificateOf(peer.raw);
-  for (let length = 1; length < MAX_CHAIN; length++) {
-    const signed = certificate;
-    if (authorities.some((authority) => signs(authority, signed))) return true;
-    const next = link.issuerCertificate as DetailedPeerCertificate | undefined;
-    if (next === undefined || next === link) return false;
-    [link, certificate] = [next, certificateOf(next.raw)];
-    if (!signs(certificate, signed) || Date.parse(certificate.validTo) < Date.now()) return false;
-  }
-  return false;
 }

@@ -38,7 +38,8 @@ import { listenersOf, streamOf } from "../internals/grpc-js.js";
 import { beforeDestroy } from "../internals/node-streams.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
 import { TcpListeners } from "./tcp-listeners.js";
-import { GuestTrust, chainsTo } from "../auth/guest-trust.js";
+import { GuestTrust } from "../auth/guest-trust.js";
+import { describeOtherIssuer } from "../tls/ca-file.js";
 import { throttleTlsReads } from "../tls/read-throttle.js";
 import { checkServerIdentity } from "../tls/server-identity.js";
 import type { KeepaliveMonitor } from "./keepalive-monitor.js";
@@ -132,7 +133,7 @@ export class GrpcServer implements RpcServer {
 
   trustGuests(authorities: ReadonlyMap<number, string>): void {
     if (this.#security !== undefined && this.#guests.set(authorities))
-      this.#security.trustAlso(this.#guests.all().map(String));
+      this.#security.trustAlso(this.#guests.all().flatMap(({ anchors }) => anchors));
   }
 
   unary<ReqInit, Req, ResInit, Res>(
@@ -302,16 +303,16 @@ export class GrpcServer implements RpcServer {
 
   /** Returns the certificate's identity, provided that it is signed by a CA of the cluster that it names. */
   #verifiedIdentity(socket: TLSSocket): Caller | RheaError | undefined {
-    if (!this.#guests.hadGuests) return ownerOf(socket.getPeerCertificate());
-    const certificate = socket.getPeerCertificate(true);
-    const named = ownerOf(certificate);
+    const named = ownerOf(socket.getPeerCertificate());
     const ofGuest = this.#guests.of(named?.clusterId);
-    if (chainsTo(certificate, ofGuest ?? this.#options.source?.material.trusted ?? []))
-      return named === undefined || ofGuest === undefined ? named : { ...named, isGuest: true };
+    const cas = ofGuest ?? this.#options.source?.material.cas;
+    // With guests, OpenSSL has accepted the CAs of all clusters.
+    const isAccepted = this.#guests.hadGuests ? cas?.issuerOf(socket) !== undefined : cas?.accepts(socket) === true;
+    if (isAccepted) return named === undefined || ofGuest === undefined ? named : { ...named, isGuest: true };
     const who = named === undefined ? "no cluster" : callerUri(named);
     return new RheaError(
       "PERMISSION_DENIED",
-      `the caller's certificate names ${who}, and its CA may not vouch for that`,
+      `the caller's certificate names ${who}, but ${describeOtherIssuer(socket)}`,
     );
   }
 
@@ -345,7 +346,7 @@ export class GrpcServer implements RpcServer {
       const { source } = this.#options;
       if (source !== undefined) {
         throttleTlsReads(listener, {
-          trusted: () => [...source.material.trusted, ...this.#guests.all()],
+          trusted: () => [source.material.cas, ...this.#guests.all()].flatMap(({ certificates }) => certificates),
           ownerOf: (socket) => readAccountOf(this.#verifiedIdentity(socket), source.material.owner),
           onRefused: (remote, why) => {
             this.#options.logger.log("warn", "refused a handshake", { remote, why });

@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
 import * as grpc from "@grpc/grpc-js";
+import { describeOtherIssuer } from "../tls/ca-file.js";
 import { checkServerIdentity } from "../tls/server-identity.js";
 import type { KeepaliveMonitor } from "../grpc/keepalive-monitor.js";
 import type { TlsSource } from "../tls/tls-source.js";
@@ -162,7 +163,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
   }
 
   #handshake(socket: Socket, source: TlsSource): Promise<Socket> {
-    const { context, identity } = source.material;
+    const { context, identity, cas } = source.material;
     return new Promise((resolve, reject) => {
       const fail = (error: NodeJS.ErrnoException | undefined): void => {
         this.#isCertificateRefused ||= /CERT|UNABLE_TO|INVALID_CA|INVALID_PURPOSE|UNKNOWN_CA/.test(error?.code ?? "");
@@ -181,7 +182,13 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
           checkServerIdentity: (_host, certificate) => checkServerIdentity(this.#host, certificate),
         },
         () => {
-          resolve(secured);
+          if (cas.accepts(secured)) {
+            resolve(secured);
+            return;
+          }
+          this.#isCertificateRefused = true;
+          reject(new Error(`TLS: the certificate of ${this.#address} ${describeOtherIssuer(secured)}`));
+          secured.destroy();
         },
       );
       // Both listeners stay attached: a late error needs a listener, and rejecting a settled promise is harmless.

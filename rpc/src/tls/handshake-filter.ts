@@ -9,8 +9,8 @@ import { X509Certificate, constants, createDecipheriv, createHmac, verify } from
 /** OpenSSL's work on a hello grows with the square of its length. */
 const HELLO = { name: "a hello", type: 1, maxBytes: 8 << 10 } as const;
 const CERTIFICATE = { name: "certificates", type: 11, maxBytes: 16 << 10 } as const;
-/** `MAX_CHAIN` in `guest-trust.ts` is this plus the root, so change them together. */
-const CHAIN_CERTIFICATES = 6;
+/** The longest chain that a client may present. */
+export const CHAIN_CERTIFICATES = 6;
 /**
  * Records allowed up to the Certificate message: enough for two hellos and a chain at 512 bytes each. A hello in
  * one-byte records costs 30 ms.
@@ -195,10 +195,11 @@ function checkHello(hello: Reader): void {
     throw new Error(`a hello with a list of over ${LIST_BYTES} bytes`);
 }
 
-/** Each certificate must be signed by a trusted CA, or by a CA among the others. */
+/** Each certificate must be a trusted CA, or be signed by one or by a CA among the others. */
 function checkChain(chain: readonly Buffer[], trusted: readonly X509Certificate[]): void {
   const unverified = new Set(chain);
   if (unverified.size > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
+  for (const der of unverified) if (trusted.some(({ raw }) => raw.equals(der))) unverified.delete(der);
   const signers = [...trusted];
   for (const signer of signers) {
     for (const der of unverified) {

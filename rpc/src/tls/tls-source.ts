@@ -18,6 +18,7 @@ import {
   type TlsFiles,
 } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
+import { CaFile } from "./ca-file.js";
 import { expiriesOf } from "./certificate-expiry.js";
 import { FILTERED_TLS } from "./handshake-filter.js";
 
@@ -32,7 +33,8 @@ interface TlsMaterial {
   readonly options: SecureContextOptions;
   /** For outgoing connections. */
   readonly context: SecureContext;
-  readonly trusted: readonly X509Certificate[];
+  readonly cas: CaFile;
+  readonly texts: Texts;
   readonly certificate: X509Certificate;
   readonly expiries: readonly CertificateExpiry[];
   /** Serial number, issuer and expiry of this process's certificate, for messages. */
@@ -67,8 +69,9 @@ function certificates(file: string, text: string): X509Certificate[] {
   });
 }
 
-function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
-  const trusted = certificates(files.caFile, ca);
+function check(files: TlsFiles, texts: Texts): TlsMaterial {
+  const [ca, cert, key] = texts;
+  const cas = new CaFile(ca, certificates(files.caFile, ca));
   const chain = certificates(files.certFile, cert);
   const [leaf] = chain;
   let privateKey;
@@ -81,14 +84,15 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
     throw refuse(files.keyFile, `the key does not match the certificate in ${files.certFile}`);
   }
   // Only cheap curves, since unauthenticated peers can trigger a key exchange.
-  const options: SecureContextOptions = { ca, cert, key, ...FILTERED_TLS, ecdhCurve: "X25519:P-256" };
+  const options: SecureContextOptions = { ca: [...cas.anchors], cert, key, ...FILTERED_TLS, ecdhCurve: "X25519:P-256" };
   const identity = `serial ${leaf.serialNumber}, issuer ${leaf.issuer.replaceAll("\n", ", ")}, valid to ${leaf.validTo}`;
   try {
-    const expiries = expiriesOf(chain, trusted);
+    const expiries = expiriesOf(chain, cas.certificates);
     return {
       options,
       context: createSecureContext(options),
-      trusted,
+      cas,
+      texts,
       certificate: leaf,
       expiries: [
         [["certificate", files.certFile], expiries.certificate],
@@ -214,8 +218,7 @@ export class TlsSource {
 
   #reload(seen: string, texts: Texts): void {
     this.#seen = seen;
-    const { ca, cert, key } = this.#material.options;
-    if (texts[0] === ca && texts[1] === cert && texts[2] === key) return;
+    if (texts.every((text, at) => text === this.#material.texts[at])) return;
     this.#material = check(this.#files, texts);
     this.#lastWarning = undefined;
     this.#logger.log("info", "certificate reloaded", { certificate: this.#material.identity });

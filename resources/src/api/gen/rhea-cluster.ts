@@ -313,6 +313,8 @@ export interface TlsSpec {
   readonly enabled?: boolean;
   /** Secret in the cluster's namespace that holds the signing CA as tls.crt and tls.key, for example from cert-manager. If unset, the operator generates a CA. */
   readonly issuerSecret?: string;
+  /** Further CAs whose certificates are accepted, in PEM. Each can issue an administrator. List the CA that signs the certificates, not its root. Changes need no restart. */
+  readonly additionalCAs?: string;
   /** Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90. */
   readonly leafValidDays?: number;
   /** Revokes the administrator's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in the Secret NAME-client. Set it to the current time. Removing it does not undo the revocation. */
@@ -1243,6 +1245,12 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.issuerSecret) || !has(self.enabled) || self.enabled",
     "message": "tls.issuerSecret requires TLS: remove it, or enable TLS",
     "fieldPath": ".issuerSecret"
+  },
+  {
+    "path": "spec.tls",
+    "rule": "!has(self.additionalCAs) || !has(self.enabled) || self.enabled",
+    "message": "tls.additionalCAs requires TLS: remove it, or enable TLS",
+    "fieldPath": ".additionalCAs"
   },
   {
     "path": "spec.gateway",
@@ -2881,6 +2889,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "rule": "!has(self.issuerSecret) || !has(self.enabled) || self.enabled",
               "message": "tls.issuerSecret requires TLS: remove it, or enable TLS",
               "fieldPath": ".issuerSecret"
+            },
+            {
+              "rule": "!has(self.additionalCAs) || !has(self.enabled) || self.enabled",
+              "message": "tls.additionalCAs requires TLS: remove it, or enable TLS",
+              "fieldPath": ".additionalCAs"
             }
           ],
           "properties": {
@@ -2893,6 +2906,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "string",
               "minLength": 1,
               "maxLength": 253
+            },
+            "additionalCAs": {
+              "description": "Further CAs whose certificates are accepted, in PEM. Each can issue an administrator. List the CA that signs the certificates, not its root. Changes need no restart.",
+              "type": "string",
+              "maxLength": 32768,
+              "pattern": "-----BEGIN CERTIFICATE-----"
             },
             "leafValidDays": {
               "description": "Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90.",

@@ -50,8 +50,14 @@ async function runningCluster() {
     fixture.edit(CLUSTERS, "demo", { spec: { tls: { issuerSecret: "own" } } });
     return pass(60_000);
   };
+  /** Ends the wait of a rotation's phase, without moving the clock by which certificates are dated. */
+  const skipWait = () => {
+    const annotations = { "rheakv.io/written-at": new Date(0).toISOString() };
+    for (const name of [STORE, "demo-client"]) fixture.edit(RESOURCES.secrets, name, { metadata: { annotations } });
+    return pass();
+  };
   await pass();
-  return { fixture, pass, read, give, leaf: () => describeCertificate(read(STORE)["tls.crt"]!) };
+  return { fixture, pass, skipWait, read, give, leaf: () => describeCertificate(read(STORE)["tls.crt"]!) };
 }
 
 describe("the cluster domain", () => {
@@ -164,6 +170,86 @@ describe("tls.issuerSecret (needs go and openssl) @slow", function () {
       assert.deepEqual(fixture.writes, [`apply secrets ${STORE}`]);
     });
   }
+
+  describe("under a company's root", () => {
+    const refused = { message: /is not an issuer/ };
+    /** The cluster's administrator, with a certificate from the CA of that name. */
+    function adminFrom(signer: string, client: Data): Data {
+      const [uri] = describeCertificate(client["tls.crt"]!).uris;
+      const leaf = openssl("me", `${EC} -addext basicConstraints=CA:FALSE -addext subjectAltName=URI:${uri!}`, signer);
+      return { ...client, "tls.key": leaf["tls.key"]!, "tls.crt": leaf["tls.crt"]! + text(`${signer}.crt`) };
+    }
+    async function clusterUnder(make: () => Data) {
+      const cluster = await runningCluster();
+      await cluster.give(make());
+      for (let step = 0; step < 2; step++) assert.equal(await cluster.skipWait(), "");
+      openssl("other", EC, "root");
+      const callFrom = (signer: string) => call(cluster.read(STORE), adminFrom(signer, cluster.read("demo-client")));
+      return { ...cluster, callFrom };
+    }
+
+    it("accepts only what the given CA has signed, whatever else its Secret holds", async () => {
+      const stray = openssl("stray", EC)["tls.crt"]!;
+      const { callFrom } = await clusterUnder(() => ({ ...intermediate(EC), "ca.crt": text("root.crt") + stray }));
+      openssl("below", EC, "ca");
+      await callFrom("ca");
+      for (const signer of ["other", "root", "below"]) await assert.rejects(callFrom(signer), refused);
+      await assert.rejects(callFrom("stray"));
+    });
+
+    const changes: Record<string, [() => Data, () => Data]> = {
+      "an intermediate to another": [() => intermediate(EC), () => openssl("next", EC, "root")],
+      "the root to an intermediate": [() => openssl("root", EC), () => openssl("next", EC, "root")],
+      "an intermediate to the root": [
+        () => intermediate(EC),
+        () => ({ "tls.crt": text("root.crt"), "tls.key": text("root.key") }),
+      ],
+    };
+    for (const [name, [first, second]] of Object.entries(changes))
+      it(`retires the earlier certificates after a change from ${name}`, async () => {
+        const { skipWait, read, give, callFrom } = await clusterUnder(first);
+        const kept = read("demo-client");
+        await give(second());
+        await call(read(STORE), kept);
+        await skipWait();
+        const client = () => ({ ...kept, "ca.crt": read("demo-client")["ca.crt"]! });
+        await call(read(STORE), client());
+        await assert.rejects(callFrom("other"), refused);
+        await skipWait();
+        await assert.rejects(call(read(STORE), client()), refused);
+        await call(read(STORE), read("demo-client"));
+      });
+
+    it("trusts no more after its CA Secret is deleted", async () => {
+      const { fixture, pass, callFrom } = await clusterUnder(() => intermediate(EC));
+      await fixture.kube.delete(RESOURCES.secrets, { namespace: "ns", name: "demo-ca" });
+      await pass();
+      await callFrom("ca");
+      for (const signer of ["other", "root"]) await assert.rejects(callFrom(signer), refused);
+    });
+
+    it("accepts additionalCAs while they are listed, and reports a damaged list", async () => {
+      const { fixture, pass, callFrom } = await clusterUnder(() => intermediate(EC));
+      const list = (additionalCAs: string) => {
+        fixture.edit(CLUSTERS, "demo", { spec: { tls: { additionalCAs } } });
+        return pass();
+      };
+      assert.equal(await list(text("other.crt") + text("root.crt")), "");
+      await callFrom("other");
+      await assert.rejects(callFrom("root"), refused);
+      assert.match(await list(text("other.crt").slice(0, 99)), /not a list of complete PEM certificates/);
+      await assert.rejects(callFrom("other"), refused);
+    });
+
+    it("keeps the certificates that 0.3.0 has written", async () => {
+      const { fixture, pass, read, callFrom } = await clusterUnder(() => intermediate(EC));
+      const before = read(STORE);
+      fixture.edit(RESOURCES.secrets, STORE, { data: base64({ "ca.crt": text("ca.crt") + text("root.crt") }) });
+      await assert.rejects(callFrom("other"), refused);
+      await pass();
+      assert.deepEqual(read(STORE), before);
+    });
+  });
 
   it("keeps a certificate whose replacement does not verify", async () => {
     const { fixture, pass, give } = await runningCluster();

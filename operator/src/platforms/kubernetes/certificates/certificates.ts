@@ -5,6 +5,7 @@
 import { RheaError } from "@rhea/common";
 import {
   DEFAULT_CERTIFICATE_POLICY,
+  checkAdditionalCas,
   makeSecret,
   planCertificates,
   validateUserCa,
@@ -60,7 +61,8 @@ const USER_CA_POLL_MS = 30_000;
  */
 export async function syncCertificates(context: ReconcileContext): Promise<CertificatesOutcome> {
   const { deps, objects, writer } = context;
-  const pdTrust = objects.desired.tls.isEnabled ? pdTrustOf(deps.caches, objects) : undefined;
+  if (!objects.desired.tls.isEnabled) return { state: undefined, blocked: await syncAddresses(context) };
+  const pdTrust = pdTrustOf(deps.caches, objects);
   const { state, blocked } = await syncOwnSecrets(context, pdTrust);
   if (!pdTrust || context.plan.mode !== "Reconcile") return { state, blocked };
   const name = pdTrustSecretName(objects.identity);
@@ -69,20 +71,22 @@ export async function syncCertificates(context: ReconcileContext): Promise<Certi
   return { state, blocked: [...blocked, ...refused] };
 }
 
+async function syncAddresses({
+  deps,
+  objects: { identity },
+  plan,
+  writer,
+}: ReconcileContext): Promise<readonly Blocked[]> {
+  if (plan.mode !== "Reconcile") return [];
+  const name = clientSecretName(identity);
+  const wanted = buildSecret(identity, name, clientFiles(identity, false));
+  return attempt(name, () => ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
+}
+
 /** `pdTrust` is set for a cluster that uses another cluster's PD: the CAs with which its clients verify that PD. */
 async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undefined): Promise<CertificatesOutcome> {
   const { deps, reconcilerState, times, objects, writer } = context;
   const { identity, desired } = objects;
-  const mayWrite = context.plan.mode === "Reconcile";
-  if (!desired.tls.isEnabled) {
-    if (!mayWrite) return { state: undefined, blocked: [] };
-    const name = clientSecretName(identity);
-    const wanted = buildSecret(identity, name, clientFiles(identity, false));
-    const blocked = await attempt(name, () =>
-      ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer),
-    );
-    return { state: undefined, blocked };
-  }
   const userCa = await fetchUserCa(context);
   const ofUsers = userSecretsOf(context);
   const hasSecret = (name: string) => ofUsers.has(name);
@@ -94,7 +98,14 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const { "rheakv.io/rotate-ca": rotateCa, "rheakv.io/rotate-certificates": rotateCertificates } =
     objects.object.metadata?.annotations ?? {};
   const externalTrust = [...externalTrustBundles(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
-  const request = { caName, wanted, rotateCa, rotateCertificates, externalTrust };
+  const request = {
+    caName,
+    wanted,
+    rotateCa,
+    rotateCertificates,
+    externalTrust,
+    additionalCas: desired.tls.additionalCas,
+  };
   const versions = [...live, ...surplus].map(([name, { metadata }]) => `${name}@${metadata?.resourceVersion ?? ""}`);
   const cacheKey = JSON.stringify([versions, request, userCa?.content, desired.tls, identity.uid]);
   const known = reconcilerState.certificates;
@@ -112,7 +123,7 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const isChangingCa = plan.actions.some((action) => action.kind === "write-ca" && action.step !== "drop");
   const validationError = isChangingCa ? await validateUserCa({ userCa, wanted }, env) : undefined;
   if (validationError !== undefined) plan = decide(validationError);
-  if (!mayWrite) return outcome(plan, objects);
+  if (context.plan.mode !== "Reconcile") return outcome(plan, objects);
   const refused: Blocked[] = [];
   for (let round = 0; plan.actions.length > 0 && refused.length === 0 && round < ROUNDS; round++) {
     for (const action of plan.actions) {
@@ -237,10 +248,22 @@ const ROTATIONS: Partial<Record<CertificatePlan["phase"], string>> = {
   replacing: "certificates are signed by the new CA; the old one stays trusted for a while",
 };
 
-function outcome(plan: CertificatePlan, { identity }: ClusterObjects): CertificatesOutcome {
+function outcome(plan: CertificatePlan, { identity, desired: { tls } }: ClusterObjects): CertificatesOutcome {
   const { caExpiresMs, nextExpiryMs, phase, blocked } = plan;
+  const invalid = tls.additionalCas === undefined ? undefined : checkAdditionalCas(tls.additionalCas);
   return {
     state: { caExpiresMs, nextExpiryMs, rotation: ROTATIONS[phase] },
-    blocked: blocked === undefined ? [] : [{ object: caSecretName(identity), reason: blocked }],
+    blocked: [
+      ...(blocked === undefined ? [] : [{ object: caSecretName(identity), reason: blocked }]),
+      ...(invalid === undefined
+        ? []
+        : [
+            {
+              object: "tls.additionalCAs",
+              reason: `it ${invalid}, so none of its CAs is trusted`,
+              isRefusedWrite: true,
+            },
+          ]),
+    ],
   };
 }

@@ -82,10 +82,10 @@ async function admit(
   pd: () => GuestAdmin,
 ): Promise<GuestRegistration | undefined> {
   const { clusterId, name, namespace, uid } = guest.identity;
-  const { isEnabled } = guest.desired.tls;
+  const { isEnabled, additionalCas } = guest.desired.tls;
   const ca = deps.caches.secrets.store.get(`${namespace}/${caSecretName(guest.identity)}`);
   if (isEnabled && (ca === undefined || isOwnedByPredecessor(ca, uid))) return undefined;
-  const authorities = isEnabled ? authoritiesOf(deps.caches, guest) : "";
+  const authorities = isEnabled ? authoritiesOf(deps.caches, guest, additionalCas) : "";
   if (known?.authorities === authorities) return known;
   if (!deps.isLeader()) return undefined;
   // Stores are created only after PD has registered the guest, so an unknown guest with stores means that PD has lost

@@ -2,8 +2,9 @@
  * Observes a shared placement driver (PD) from the caches. A host cluster runs it, and guest clusters use it in place
  * of their own.
  */
+import { caFileOf } from "../../../certificates/index.js";
 import type { Observed } from "../../../plan/index.js";
-import { CLUSTER_LABEL, caSecretName, clientSecretName, pdTrustSecretName } from "../../../specs/index.js";
+import { CLUSTER_LABEL, caSecretName, clientSecretName, pdTrustSecretName, secretTexts } from "../../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { Caches, PlatformDeps } from "../deps.js";
 import { incompatibilityOf, nameOf } from "./guests-of.js";
@@ -52,12 +53,14 @@ function secretText({ secrets }: Pick<Caches, "secrets">, namespace: string, nam
   return Buffer.from(secrets.store.get(`${namespace}/${name}`)?.data?.[key] ?? "", "base64").toString("utf8");
 }
 
-/** A cluster's current, next and previous CAs in PEM; empty while it has none. */
-export function authoritiesOf(caches: Pick<Caches, "secrets">, { identity }: ClusterObjects): string {
-  const { namespace } = identity;
-  return ["ca.crt", "next-ca.crt", "old-ca.crt"]
-    .map((key) => secretText(caches, namespace, caSecretName(identity), key))
-    .join("");
+/** A cluster's CA file, with its current, next and previous CAs; empty while it has none. */
+export function authoritiesOf(
+  { secrets }: Pick<Caches, "secrets">,
+  { identity }: ClusterObjects,
+  additionalCas?: string,
+): string {
+  const secret = secrets.store.get(`${identity.namespace}/${caSecretName(identity)}`);
+  return caFileOf(secretTexts(secret ?? {}), additionalCas);
 }
 
 /** The CAs with which a guest verifies PD, in PEM: those in the host's client Secret, or else the guest's last copy. */

@@ -1,0 +1,83 @@
+/**
+ * Decides which CAs of a CA file may issue a peer's certificate. OpenSSL accepts any chain to a root, but a company's
+ * root also signs other teams' CAs, whose certificates must not name a role here.
+ */
+import type { X509Certificate } from "node:crypto";
+import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { CHAIN_CERTIFICATES, certificateOf } from "./handshake-filter.js";
+
+/** A line before a CA in its file. Other programs, and earlier releases, skip it like any text outside PEM blocks. */
+export const ISSUER_MARK = "# rhea: issuer";
+
+const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/;
+/** What `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends. */
+const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
+
+const signs = (issuer: X509Certificate, signed: X509Certificate): boolean =>
+  signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
+
+/** Converts a CA to a PEM block that OpenSSL trusts without the CA's root. */
+export function trustAnchorOf(der: Uint8Array): string {
+  const lines = Buffer.concat([der, TRUSTED_FOR_TLS])
+    .toString("base64")
+    .replace(/.{1,64}/g, "$&\n");
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
+}
+
+/**
+ * Each CA of the file has one of three roles:
+ * - With {@link ISSUER_MARK}, it is trusted for the certificates that it has signed itself.
+ * - Otherwise, if it has signed an intermediate CA of the file, it only completes that CA's chain.
+ * - Otherwise it is trusted for everything below it.
+ */
+export class CaFile {
+  readonly certificates: readonly X509Certificate[];
+  /** Those that may sign a peer's certificate, in the file's order. */
+  readonly issuers: readonly X509Certificate[];
+  /** For OpenSSL's option `ca`. */
+  readonly anchors: readonly string[];
+  readonly #delegating: readonly X509Certificate[];
+
+  /** `certificates` are those of `pem`, in order. */
+  constructor(pem: string, certificates: readonly X509Certificate[]) {
+    const preambles = pem.split(BLOCK);
+    const isMarked = (at: number) => (preambles[at] ?? "").split("\n").some((line) => line.trim() === ISSUER_MARK);
+    const intermediates = certificates.filter((each) => !each.checkIssued(each));
+    this.certificates = certificates;
+    this.#delegating = certificates.filter((ca, at) => !isMarked(at) && !intermediates.some((each) => signs(ca, each)));
+    this.issuers = certificates.filter((ca, at) => isMarked(at) || this.#delegating.includes(ca));
+    const lacksRoot = (ca: X509Certificate) =>
+      ca.ca && intermediates.includes(ca) && !certificates.some((above) => signs(above, ca));
+    this.anchors = certificates.map((ca) => (lacksRoot(ca) ? trustAnchorOf(ca.raw) : ca.toString()));
+  }
+
+  /** Whether an issuer is behind the certificate of a peer that OpenSSL has verified against {@link anchors} alone. */
+  accepts(socket: Pick<TLSSocket, "getPeerCertificate">): boolean {
+    return this.#delegating.length === this.certificates.length || this.issuerOf(socket) !== undefined;
+  }
+
+  /**
+   * The issuer to which signatures lead from a peer's certificate. Dates and constraints are left to OpenSSL. Node
+   * links a chain by names alone, which anybody can copy.
+   */
+  issuerOf(socket: Pick<TLSSocket, "getPeerCertificate">): X509Certificate | undefined {
+    let link = socket.getPeerCertificate(true);
+    let certificate = certificateOf(link.raw);
+    for (let depth = 0; depth < CHAIN_CERTIFICATES; depth++) {
+      const signed = certificate;
+      const issuer = (depth === 0 ? this.issuers : this.#delegating).find((ca) => signs(ca, signed));
+      const next = link.issuerCertificate as DetailedPeerCertificate | undefined;
+      if (issuer !== undefined || next === undefined || next === link) return issuer;
+      [link, certificate] = [next, certificateOf(next.raw)];
+      if (!certificate.ca || !signs(certificate, signed) || Date.parse(certificate.validTo) < Date.now()) break;
+    }
+    return undefined;
+  }
+}
+
+/** Explains why {@link CaFile.accepts} has refused a peer, as a phrase that follows "its certificate". */
+export function describeOtherIssuer(socket: Pick<TLSSocket, "getPeerCertificate">): string {
+  const issuer = certificateOf(socket.getPeerCertificate().raw).issuer.replaceAll("\n", ", ").slice(0, 200);
+  const remedy = `add that CA to tls.additionalCAs, or to the CA file after a line "${ISSUER_MARK}"`;
+  return `was issued by ${JSON.stringify(issuer)}, which is not an issuer of that cluster: use its CA, or ${remedy}`;
+}

@@ -160,6 +160,8 @@ metrics:
   # Alerting rules.
   prometheusRule:
     enabled: false
+    # Alerts fire when a certificate has less left. Keep it under a third of their validity.
+    certificateExpiryHours: 168
     labels: {}
     annotations: {}
   # A ConfigMap with the Grafana dashboard, for Grafana's sidecar. It needs no CRDs.

@@ -45,6 +45,11 @@ describe("the chart's alerts (needs helm and promtool)", () => {
     assert.deepEqual(rules.map(({ alert }) => alert).sort(), Object.keys(ALERT_CASES).sort());
   });
 
+  it("take another threshold for short certificates", () => {
+    const text = JSON.stringify(render({ metrics: { prometheusRule: { enabled: true, certificateExpiryHours: 6 } } }));
+    assert.equal(text.match(/certificate_expiry[^<]*< 6 \* 3600/g)?.length, 2);
+  });
+
   for (const [name, { firing, quiet }] of Object.entries(ALERT_CASES)) {
     it(`${name} fires only when it should`, () => {
       const rule = rules.find(({ alert }) => alert === name);

@@ -1,5 +1,6 @@
 {{- if and (include "rhea.enabled" .) .Values.metrics.prometheusRule.enabled }}
 {{- $job := printf "job=%q" (include "rhea.fullname" .) }}
+{{- $certificateHours := .Values.metrics.prometheusRule.certificateExpiryHours | default 168 }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -102,7 +103,7 @@ spec:
           annotations:
             summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} was superseded by a failover, and neither serves nor follows. See its Primary condition." | quote }}
         - alert: RheaCertificateExpires
-          expr: rhea_cluster_certificate_expiry_seconds < 7 * 86400
+          expr: rhea_cluster_certificate_expiry_seconds < {{ $certificateHours }} * 3600
           for: 1h
           labels: { severity: critical }
           annotations:
@@ -208,7 +209,7 @@ spec:
           annotations:
             summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has sent no heartbeat for {{ $value | humanizeDuration }}." | quote }}
         - alert: RheaServerCertificateExpires
-          expr: (rhea_store_certificate_expiry_timestamp_seconds{kind="certificate"} or rhea_pd_certificate_expiry_timestamp_seconds{kind="certificate"} or rhea_gateway_certificate_expiry_timestamp_seconds{kind="certificate"}) - time() < 7 * 86400
+          expr: (rhea_store_certificate_expiry_timestamp_seconds{kind="certificate"} or rhea_pd_certificate_expiry_timestamp_seconds{kind="certificate"} or rhea_gateway_certificate_expiry_timestamp_seconds{kind="certificate"}) - time() < {{ $certificateHours }} * 3600
           for: 1h
           labels: { severity: critical }
           annotations:

@@ -2717,17 +2717,49 @@ spec:
                     description: Encrypts traffic and requires a certificate on all
                       ports except the status ports. Immutable. Defaults to true.
                     type: boolean
+                  issuerRef:
+                    description: IssuerRef names the cert-manager issuer from which
+                      the operator requests all certificates, so that it holds no
+                      CA's key. Whoever may request a rhea:// URI from that issuer
+                      is an administrator. Changes need no restart.
+                    properties:
+                      group:
+                        description: API group of the issuer. Defaults to cert-manager.io.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      kind:
+                        description: Kind of the issuer, such as ClusterIssuer. An
+                          Issuer must be in the cluster's namespace. Defaults to Issuer.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the issuer.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
                   issuerSecret:
                     description: Secret in the cluster's namespace that holds the
                       signing CA as tls.crt and tls.key, for example from cert-manager.
-                      If unset, the operator generates a CA.
+                      Without this or issuerRef, the operator generates a CA.
                     maxLength: 253
                     minLength: 1
                     type: string
+                  keyAlgorithm:
+                    description: Type of the keys in new requests to issuerRef, ECDSA
+                      with P-256 or RSA with 2,048 bits. Defaults to ECDSA.
+                    enum:
+                    - ECDSA
+                    - RSA
+                    type: string
                   leafValidDays:
                     description: Validity of pod and client certificates, in days.
-                      They are renewed after two thirds of this period, without a
-                      restart. Defaults to 90.
+                      An issuer may shorten it. They are renewed after two thirds
+                      of their validity, without a restart. Defaults to 90.
                     format: int32
                     maximum: 825
                     minimum: 1
@@ -2748,6 +2780,16 @@ spec:
                 - fieldPath: .additionalCAs
                   message: 'tls.additionalCAs requires TLS: remove it, or enable TLS'
                   rule: '!has(self.additionalCAs) || !has(self.enabled) || self.enabled'
+                - fieldPath: .issuerRef
+                  message: 'tls.issuerRef requires TLS: remove it, or enable TLS'
+                  rule: '!has(self.issuerRef) || !has(self.enabled) || self.enabled'
+                - fieldPath: .issuerRef
+                  message: tls.issuerRef and tls.issuerSecret are mutually exclusive
+                  rule: '!has(self.issuerRef) || !has(self.issuerSecret)'
+                - fieldPath: .keyAlgorithm
+                  message: 'tls.keyAlgorithm requires tls.issuerRef: the operator''s
+                    own certificates use ECDSA'
+                  rule: '!has(self.keyAlgorithm) || has(self.issuerRef)'
               userIds:
                 description: Fixed runs pods as user and group 65532. Platform omits
                   runAsUser, runAsGroup and fsGroup, so that OpenShift can assign
@@ -4385,6 +4427,9 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [cert-manager.io]
+    resources: [certificaterequests]
+    verbs: [get, list, create, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -4670,4 +4715,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 2b2553d94d700f3341cef84bbb0b6c12740f9e11b70672860914ebd8b6d247b9
+# checksum: 82b4f5f8e9fd8ceb0d921e46668281b671a996d4a7d07c575bcf3676826908a9

@@ -134,7 +134,8 @@ spec:
   deletionPolicy: Retain
   tls:
     enabled: true
-    issuerSecret: rhea-issuer
+    issuerRef: { name: company, kind: ClusterIssuer, group: cert-manager.io } # or issuerSecret: rhea-issuer
+    keyAlgorithm: ECDSA
     additionalCAs: |
       -----BEGIN CERTIFICATE-----
       ...

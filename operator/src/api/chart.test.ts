@@ -152,6 +152,7 @@ describe("the operator in one file", () => {
       "/serviceaccounts: get create patch delete",
       `/services: ${WRITE}`,
       "apps/deployments: get create patch delete",
+      "cert-manager.io/certificaterequests: get list create delete",
       "events.k8s.io/events: create patch",
       `networking.k8s.io/networkpolicies: ${WRITE}`,
       `policy/poddisruptionbudgets: ${WRITE}`,

@@ -48,8 +48,8 @@ describe("examples", () => {
     ]);
     assert.deepEqual(
       missing,
-      ["spec.image", "spec.pd.cluster", ...directories, "spec.restoreFrom.id"],
-      "they exclude version, the rest of pd, s3 and time",
+      ["spec.image", "spec.pd.cluster", "spec.tls.issuerSecret", ...directories, "spec.restoreFrom.id"],
+      "they exclude version, the rest of pd, issuerRef, s3 and time",
     );
   });
 

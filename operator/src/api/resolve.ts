@@ -10,6 +10,7 @@ import {
   type EtcdServiceSpec,
   type EtcdSpec,
   type GatewaySpec,
+  type IssuerRef,
   type MergeSpec,
   type MetadataSpec,
   type PauseSpec,
@@ -20,6 +21,7 @@ import {
   type ResourceLimits,
   type RheaCluster,
   type StorageSpec,
+  type TlsSpec,
   type StoresSpec,
   type Toleration,
   type UserSpec,
@@ -143,6 +145,7 @@ export interface DesiredCluster {
   readonly tls: {
     readonly isEnabled: boolean;
     readonly issuerSecret?: string;
+    readonly issuer?: { readonly ref: Required<IssuerRef>; readonly keyAlgorithm: "ECDSA" | "RSA" };
     readonly additionalCas?: string;
     readonly leafValidMs: number;
   };
@@ -175,6 +178,13 @@ const STORAGE_SIZE = "10Gi";
 export interface ResolveOptions {
   /** Image of the operator, whose repository `spec.version` is a tag of. Absent on a platform without images. */
   readonly defaultImage?: string;
+}
+
+function tlsOf(tls: TlsSpec): DesiredCluster["tls"] {
+  const { enabled = true, issuerSecret, issuerRef, keyAlgorithm = "ECDSA", additionalCAs, leafValidDays = 90 } = tls;
+  const issuer = issuerRef && { ref: { kind: "Issuer", group: "cert-manager.io", ...issuerRef }, keyAlgorithm };
+  const optional = defined({ issuerSecret, issuer, additionalCas: additionalCAs });
+  return { isEnabled: enabled, ...optional, leafValidMs: leafValidDays * DAY_MS };
 }
 
 /** Fills in the defaults of the CRD's descriptions. */
@@ -228,12 +238,7 @@ export function resolveCluster(
     ...(pause === undefined ? {} : { pause: pauseOf(pause) }),
     suspend: cluster.spec.suspend ?? false,
     deletionPolicy: cluster.spec.deletionPolicy ?? "Retain",
-    tls: {
-      isEnabled: tls.enabled ?? true,
-      ...(tls.issuerSecret === undefined ? {} : { issuerSecret: tls.issuerSecret }),
-      ...(tls.additionalCAs === undefined ? {} : { additionalCas: tls.additionalCAs }),
-      leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
-    },
+    tls: tlsOf(tls),
     users: (cluster.spec.users ?? []).map(
       ({ secretNamespaces: _namespaces, serviceAccounts: _accounts, revokeCertificatesBefore: _time, ...user }) => user,
     ),

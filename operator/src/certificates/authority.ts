@@ -72,15 +72,20 @@ export function readAuthority(secret: SecretContent | undefined, userCa: Authori
 }
 
 /**
- * The CA file of the cluster whose CA Secret holds `data`: its current, next and previous CAs. Empty if it has none.
+ * The CA file of the cluster whose CA Secret holds `data`: its current, next and previous CAs. Empty if that is absent
+ * or its certificates are damaged.
  */
 export function caFileOf(data: SecretContent["data"], additionalCas?: string): string {
-  const [active = [], next = []] = ["ca.crt", "next-ca.crt"].map((key) => {
-    const certificates = readCertificates(data[key]);
-    return typeof certificates === "string" ? [] : [withAncestors(certificates)];
-  });
-  const own = [...active, ...next, ...readChains(data["old-ca.crt"])];
-  return own.length === 0 ? "" : formatChains([...own, ...readAdditionalCas(additionalCas)]);
+  const { "ca.key": _key, "next-ca.key": _nextKey, ...certificates } = data;
+  const state = readAuthority({ data: certificates, annotations: {} }, undefined);
+  if (state.kind !== "present") return "";
+  const { active, next, old } = state;
+  return formatChains([
+    active.certificates,
+    ...(next ? [next.certificates] : []),
+    ...old,
+    ...readAdditionalCas(additionalCas),
+  ]);
 }
 
 /**

@@ -40,7 +40,7 @@ export async function makeSecret(action: CertificateAction, env: IssueEnvironmen
     const made = { [`${action.make}.crt`]: certPem, [`${action.make}.key`]: keyPem };
     return { name, data: { ...data, ...made }, annotations };
   }
-  const dated = { ...annotations, [ANNOTATIONS.writtenAt]: new Date(nowMs).toISOString() };
+  const dated = { [ANNOTATIONS.writtenAt]: new Date(nowMs).toISOString(), ...annotations };
   if (action.issue === undefined) return { name, data, annotations: dated };
   const { certPem, keyPem } = await issueVerified(action.issue, data["ca.crt"] ?? "", env);
   return { name, data: { ...data, "tls.crt": certPem, "tls.key": keyPem }, annotations: dated };

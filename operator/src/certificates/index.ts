@@ -3,14 +3,15 @@
  * `planCertificates` plans from the current Secrets, and `makeSecret` generates keys and signs. The caller reads and
  * writes the Secrets, and injects the time.
  */
-export { createCa, issue } from "./issue.js";
+export { createCa, createSigningRequest, issue } from "./issue.js";
 export type { KeyPair } from "./issue.js";
 export { describe as describeCertificate } from "./parse.js";
-export { caFileOf } from "./authority.js";
+export { caFileOf, isSameAuthority } from "./authority.js";
 export { checkAdditionalCas } from "./ca-bundle.js";
 export type { SecretContent } from "./authority.js";
 export { DEFAULT_CERTIFICATE_POLICY } from "./input.js";
-export type { CertificateInput, DesiredLeaf } from "./input.js";
+export type { CertificateInput, DesiredLeaf, IssuedCertificate } from "./input.js";
+export { readIssued } from "./issued.js";
 export { planCertificates } from "./plan-certificates.js";
 export type { CertificatePlan, Expiries } from "./plan-certificates.js";
 export { makeSecret, validateUserCa } from "./execute.js";

@@ -1,6 +1,6 @@
 /** The certificate planner's input: the current Secrets, the wanted certificates and the renewal policy. */
-import type { SecretContent } from "./authority.js";
-import type { CertificateRequest } from "./issue.js";
+import type { Authority, SecretContent } from "./authority.js";
+import type { CertificateRequest, KeyPair } from "./issue.js";
 
 export interface CertificatePolicy {
   /** Lifetime of a generated CA, in ms; default 10 years. */
@@ -36,6 +36,14 @@ export interface DesiredLeaf extends CertificateRequest {
   readonly toleratedAddresses?: readonly string[];
 }
 
+/** A certificate from an issuer, with its intermediates, that is ready to be written. */
+export interface IssuedCertificate extends KeyPair {
+  readonly ca: Authority;
+  readonly notBeforeMs: number;
+  /** When it is to be renewed. */
+  readonly dueMs: number;
+}
+
 /** Everything the decision needs. */
 export interface CertificateInput {
   readonly nowMs: number;
@@ -50,6 +58,8 @@ export interface CertificateInput {
   readonly userCa?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
   /** Why the user's authority failed `validateUserCa`. */
   readonly userCaError?: string | undefined;
+  /** Set if an issuer signs the certificates. `issued` has its answers by Secret name, all from one CA. */
+  readonly issuer?: { readonly id: string; readonly issued: ReadonlyMap<string, IssuedCertificate> } | undefined;
   /** `tls.additionalCAs`: further issuers in PEM, which every ca.crt gets. */
   readonly additionalCas?: string | undefined;
   /**

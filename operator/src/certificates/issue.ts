@@ -1,6 +1,6 @@
 /**
- * Makes certificate authorities and certificates: ECDSA P-256, by @peculiar/x509, which is loaded when the first one is
- * made.
+ * Makes certificate authorities, certificates and signing requests with @peculiar/x509, which is loaded when the first
+ * one is made.
  */
 import { KeyObject, createPrivateKey, webcrypto } from "node:crypto";
 import type * as X509 from "@peculiar/x509";
@@ -8,6 +8,12 @@ import { RheaError, type Rng } from "@rhea/common";
 import { describe, type Usage } from "./parse.js";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+const RSA = {
+  name: "RSASSA-PKCS1-v1_5",
+  hash: "SHA-256",
+  modulusLength: 2_048,
+  publicExponent: Uint8Array.of(1, 0, 1),
+};
 /** Certificates are valid from a little before now, for clocks that are behind. */
 const BACKDATE_MS = 5 * 60_000;
 const SERIAL_BYTES = 16;
@@ -39,8 +45,10 @@ function serialNumber(rng: Rng): string {
   return bytes.toString("hex");
 }
 
-async function newKey(): Promise<{ pair: webcrypto.CryptoKeyPair; keyPem: string }> {
-  const pair = await webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
+async function newKey(
+  algorithm: webcrypto.EcKeyGenParams | webcrypto.RsaHashedKeyGenParams = ALGORITHM,
+): Promise<{ pair: webcrypto.CryptoKeyPair; keyPem: string }> {
+  const pair = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
   return { pair, keyPem: KeyObject.from(pair.privateKey).export({ type: "pkcs8", format: "pem" }).toString() };
 }
 
@@ -114,30 +122,13 @@ export interface CertificateRequest {
   readonly revokedBeforeMs?: number | undefined;
 }
 
-/**
- * Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. The
- * certificate must have exactly the requested names and usages, or leaf.ts would have it reissued in every reconcile.
- */
-export async function issue(
-  request: Omit<CertificateRequest, "uri"> & {
-    /** Absent: it has no role in any cluster. */
-    readonly uri?: string;
-    readonly ca: KeyPair;
-    readonly validMs: number;
-    readonly nowMs: number;
-    readonly rng: Rng;
-  },
-): Promise<KeyPair> {
-  const { ca, commonName, dnsNames, ipAddresses = [], uri, usages, validMs, nowMs, rng } = request;
-  const x509 = await load();
-  const { pair, keyPem } = await newKey();
-  const authority = new x509.X509Certificate(ca.certPem);
-  // Tools derive key IDs differently, and OpenSSL rejects a certificate that does not repeat its issuer's.
-  const keyId = authority.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
-  const caKey = createPrivateKey(ca.keyPem);
-  const signingAlgorithm = algorithmOf(caKey);
-  const der = caKey.export({ type: "pkcs8", format: "der" });
-  const signingKey = await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]);
+/** Without a URI, the holder has no role in any cluster. */
+type Subject = Omit<CertificateRequest, "uri"> & { readonly uri?: string };
+
+function requestedExtensions(
+  x509: typeof X509,
+  { dnsNames, ipAddresses = [], uri, usages }: Subject,
+): X509.Extension[] {
   const purposes = {
     server: [x509.ExtendedKeyUsage.serverAuth],
     client: [x509.ExtendedKeyUsage.clientAuth],
@@ -148,6 +139,55 @@ export async function issue(
     ...ipAddresses.map((value) => ({ type: "ip", value }) as const),
     ...(uri === undefined ? [] : [{ type: "url", value: uri } as const]),
   ];
+  return [
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension(purposes),
+    ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
+  ];
+}
+
+/** Makes a key, and a PKCS #10 request for an issuer to sign. */
+export async function createSigningRequest(
+  request: CertificateRequest,
+  keyAlgorithm: "ECDSA" | "RSA",
+): Promise<{ readonly csrPem: string; readonly keyPem: string }> {
+  const x509 = await load();
+  const signingAlgorithm = keyAlgorithm === "RSA" ? RSA : ALGORITHM;
+  const { pair, keyPem } = await newKey(signingAlgorithm);
+  const csr = await x509.Pkcs10CertificateRequestGenerator.create(
+    {
+      name: commonNameOf(request.commonName),
+      keys: pair,
+      signingAlgorithm,
+      extensions: requestedExtensions(x509, request),
+    },
+    webcrypto,
+  );
+  return { csrPem: `${csr.toString("pem")}\n`, keyPem };
+}
+
+/**
+ * Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. The
+ * certificate must have exactly the requested names and usages, or leaf.ts would have it reissued in every reconcile.
+ */
+export async function issue(
+  request: Subject & {
+    readonly ca: KeyPair;
+    readonly validMs: number;
+    readonly nowMs: number;
+    readonly rng: Rng;
+  },
+): Promise<KeyPair> {
+  const { ca, commonName, validMs, nowMs, rng } = request;
+  const x509 = await load();
+  const { pair, keyPem } = await newKey();
+  const authority = new x509.X509Certificate(ca.certPem);
+  // Tools derive key IDs differently, and OpenSSL rejects a certificate that does not repeat its issuer's.
+  const keyId = authority.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
+  const caKey = createPrivateKey(ca.keyPem);
+  const signingAlgorithm = algorithmOf(caKey);
+  const der = caKey.export({ type: "pkcs8", format: "der" });
+  const signingKey = await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]);
   const certificate = await x509.X509CertificateGenerator.create(
     {
       serialNumber: serialNumber(rng),
@@ -160,9 +200,7 @@ export async function issue(
       signingKey,
       extensions: [
         new x509.BasicConstraintsExtension(false, undefined, true),
-        new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-        new x509.ExtendedKeyUsageExtension(purposes),
-        ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
+        ...requestedExtensions(x509, request),
         await x509.SubjectKeyIdentifierExtension.create(pair.publicKey, false, webcrypto),
         ...(keyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(keyId)]),
       ],

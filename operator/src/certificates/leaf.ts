@@ -3,22 +3,24 @@
  *
  * Pure: execute.ts generates the keys. A CA rotation counts its waits from the `writtenAt` annotation, so a Secret
  * without a plausible one is rewritten even if nothing else differs. A certificate that is due stays in place while the
- * active CA has no key to sign another.
+ * active CA has no key to sign another, and no issuer has signed one.
  */
 import type { Authority, SecretContent } from "./authority.js";
-import { intermediatesPem } from "./authority.js";
+import { intermediatesPem, isSameAuthority } from "./authority.js";
 import { formatChains, readCertificates, type Chain } from "./ca-bundle.js";
 import { canonicalAddress, describe, isPair, isSignedBy, type CertificateInfo } from "./parse.js";
-import type { CertificateInput, DesiredLeaf } from "./input.js";
+import type { CertificateInput, CertificatePolicy, DesiredLeaf } from "./input.js";
 import type { CertificateRequest, KeyPair } from "./issue.js";
 
 /** The annotations in which the operator records state on its Secrets. */
 export const ANNOTATIONS = {
   /** On the authority's Secret: the last `rotate-ca` that was fulfilled. */
   rotatedCa: "rheakv.io/rotated-ca",
+  /** On the authority's Secret: the issuer whose CA is the newest one there. */
+  issuer: "rheakv.io/issuer",
   /** On a certificate's Secret: the last `rotate-certificates` that was fulfilled. */
   rotatedCertificates: "rheakv.io/rotated-certificates",
-  /** On a certificate's Secret: when it was last written, ISO 8601. */
+  /** On a certificate's Secret: when it was last written, except for an issuer's renewal. ISO 8601. */
   writtenAt: "rheakv.io/written-at",
 } as const;
 
@@ -30,7 +32,7 @@ export interface LeafAction {
   /** The entries that the operator manages, except a certificate and key that are yet to be issued. */
   readonly data: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
-  /** Absent: the certificate stays, and only other entries change. */
+  /** Absent: the certificate is in `data`. */
   readonly issue: { readonly ca: KeyPair; readonly chainPem: string; readonly request: CertificateRequest } | undefined;
 }
 
@@ -46,6 +48,8 @@ interface Leaf {
   /** When its certificate is to be renewed. */
   readonly dueMs: number;
   readonly notAfterMs: number | undefined;
+  /** It needs a certificate that the operator cannot sign. */
+  readonly needsIssuer: boolean;
   readonly action: LeafAction | undefined;
 }
 
@@ -59,30 +63,51 @@ export function renewalTimeMs(info: CertificateInfo, active: Authority, renewBef
   return info.notAfterMs - (info.notAfterMs - info.notBeforeMs) * renewBeforeRatio;
 }
 
+/**
+ * The same for a chain from an issuer, which may let a certificate outlive its CA. It is renewed even if it expires
+ * with its CA, because only a request shows whether the issuer has a newer one.
+ */
+export function issuedRenewalTimeMs(chain: readonly string[], ca: Authority, policy: CertificatePolicy): number {
+  const endMs = Math.min(ca.info.notAfterMs, ...chain.map((each) => describe(each).notAfterMs));
+  return endMs - (endMs - describe(chain[0] ?? "").notBeforeMs) * policy.renewBeforeRatio;
+}
+
+/** Says how a certificate differs from the wanted one. An issuer may add names and usages, but no other role. */
+export function mismatchOf(
+  wanted: DesiredLeaf,
+  info: CertificateInfo,
+  match: "exactly" | "at least",
+): string | undefined {
+  const has = (found: readonly string[], required: readonly string[]) =>
+    match === "exactly" ? isSameSet(found, required) : required.every((each) => found.includes(each));
+  const uris = info.uris.filter((uri) => match === "exactly" || /^"?rhea:/i.test(uri));
+  if (!isSameSet(uris, [wanted.uri])) return `it names ${uris.join(", ") || "no role"}, not ${wanted.uri}`;
+  if (!has(info.dnsNames, wanted.dnsNames)) return `its names are ${info.dnsNames.join(", ") || "missing"}`;
+  const tolerated = (wanted.toleratedAddresses ?? []).map(canonicalAddress);
+  const required = (wanted.ipAddresses ?? []).map(canonicalAddress);
+  const addresses = info.ipAddresses.filter((address) => required.includes(address) || !tolerated.includes(address));
+  if (!has(addresses, required)) return `its addresses are ${info.ipAddresses.join(", ") || "missing"}`;
+  if (match === "at least" || info.usages === wanted.usages) return undefined;
+  return `it is for ${info.usages ?? "no use"}, not for ${wanted.usages}`;
+}
+
 function reasonToIssue(
   wanted: DesiredLeaf,
   input: CertificateInput,
   active: Authority,
-  secret: SecretContent | undefined,
   info: CertificateInfo | undefined,
+  dueMs: number,
 ): string | undefined {
+  const secret = input.leaves.get(wanted.name);
   if (secret === undefined) return "there is none";
   const { "tls.crt": crt = "", "tls.key": key = "" } = secret.data;
   if (info === undefined) return "tls.crt cannot be read";
   if (!isPair(crt, key)) return "tls.key does not match tls.crt";
   if (!isSignedBy(crt, active.certificates[0] ?? ""))
     return `it was issued by ${info.issuer}, not by ${active.info.subject}`;
-  if (!isSameSet(info.dnsNames, wanted.dnsNames)) return `its names are ${info.dnsNames.join(", ")}`;
-  const tolerated = (wanted.toleratedAddresses ?? []).map(canonicalAddress);
-  const required = (wanted.ipAddresses ?? []).map(canonicalAddress);
-  const addresses = info.ipAddresses.filter((address) => required.includes(address) || !tolerated.includes(address));
-  if (!isSameSet(addresses, required)) {
-    return `its addresses are ${info.ipAddresses.join(", ")}`;
-  }
-  if (!isSameSet(info.uris, [wanted.uri])) return `it names ${info.uris.join(", ") || "no role"}, not ${wanted.uri}`;
-  if (info.usages !== wanted.usages) return `it is for ${info.usages ?? "no use"}, not for ${wanted.usages}`;
+  const mismatch = mismatchOf(wanted, info, active.keyPem === undefined ? "at least" : "exactly");
+  if (mismatch !== undefined) return mismatch;
   if (info.notBeforeMs < (wanted.revokedBeforeMs ?? -Infinity)) return "it is revoked";
-  const dueMs = renewalTimeMs(info, active, input.policy.renewBeforeRatio);
   if (dueMs <= input.nowMs) return `it expires at ${new Date(info.notAfterMs).toISOString()}`;
   const { rotateCertificates } = input;
   const isRequested =
@@ -117,13 +142,17 @@ export function checkLeaf(
   const caFile = formatChains(trust);
   const trusts = isSameCaFile(secret?.data["ca.crt"] ?? "", caFile);
   const writtenMs = writtenMsOf(secret, input);
-  const due = reasonToIssue(wanted, input, active, secret, info);
+  const dueMs = typeof own === "string" ? Infinity : dueMsOf(own, active, input);
+  const due = reasonToIssue(wanted, input, active, info, dueMs);
   const canIssue = active.keyPem !== undefined;
+  const isSignedByActiveCa = certificate !== undefined && isSignedBy(certificate, active.certificates[0] ?? "");
+  const issued = input.issuer?.issued.get(name);
 
   const common = { kind: "write-leaf", name } as const;
   const trustProblem = trusts ? undefined : "its ca.crt is out of date";
   const stale = trustProblem ?? (writtenMs === undefined ? "it has no record of when it was written" : undefined);
   const { rotateCertificates } = input;
+  const fulfilled = rotateCertificates === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: rotateCertificates };
   let action: LeafAction | undefined;
   if (due !== undefined && canIssue) {
     const { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs } = wanted;
@@ -131,13 +160,19 @@ export function checkLeaf(
       ...common,
       reason: due,
       data: { "ca.crt": caFile },
-      annotations: rotateCertificates === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: rotateCertificates },
+      annotations: fulfilled,
       issue: {
         ca: { certPem: active.certificates[0] ?? "", keyPem: active.keyPem },
         chainPem: intermediatesPem(active),
         request: { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs },
       },
     };
+  } else if (due !== undefined && issued !== undefined && isSameAuthority(issued.ca, active)) {
+    // Renewals of short certificates would otherwise restart a rotation's wait for ever.
+    const isRenewal = trusts && isSignedByActiveCa && writtenMs !== undefined;
+    const kept = isRenewal ? { [ANNOTATIONS.writtenAt]: new Date(writtenMs).toISOString() } : {};
+    const data = { "ca.crt": caFile, "tls.crt": issued.certPem, "tls.key": issued.keyPem };
+    action = { ...common, reason: due, data, annotations: { ...fulfilled, ...kept }, issue: undefined };
   } else if (secret !== undefined && stale !== undefined) {
     const { "tls.crt": crt = "", "tls.key": key = "" } = secret.data;
     const remembered = secret.annotations[ANNOTATIONS.rotatedCertificates];
@@ -149,13 +184,11 @@ export function checkLeaf(
       issue: undefined,
     };
   }
-  return {
-    exists: secret !== undefined,
-    trusts,
-    writtenMs,
-    action,
-    isSignedByActiveCa: certificate !== undefined && isSignedBy(certificate, active.certificates[0] ?? ""),
-    dueMs: info === undefined ? Infinity : renewalTimeMs(info, active, input.policy.renewBeforeRatio),
-    notAfterMs: info?.notAfterMs,
-  };
+  const state = { exists: secret !== undefined, trusts, writtenMs, isSignedByActiveCa, dueMs };
+  return { ...state, action, notAfterMs: info?.notAfterMs, needsIssuer: due !== undefined && !canIssue };
+}
+
+function dueMsOf(chain: readonly string[], active: Authority, { issuer, policy }: CertificateInput): number {
+  if (issuer !== undefined) return issuedRenewalTimeMs(chain, active, policy);
+  return renewalTimeMs(describe(chain[0] ?? ""), active, policy.renewBeforeRatio);
 }

@@ -20,18 +20,21 @@
  * - No CA Secret: `create` makes one. If leaves still trust the deleted CA, a rotation starts from that CA instead.
  * - The active CA has expired: `activate` does not wait for propagation, because nothing verifies anyway.
  * - The user provides another CA during a rotation: it becomes next-ca, and any old-ca stays trusted.
+ * - An issuer signs the certificates: its CA is known only from its answers. An answer from another CA starts a
+ *   rotation, and is written after `activate`. While the active CA has its key, `activate` waits for all answers.
  * - The CA Secret is unreadable or inconsistent: the phase is `damaged`, and nothing is written.
  */
+import { defined } from "../defined.js";
 import type { Authority } from "./authority.js";
 import { caFileOf, isSameAuthority, readAuthority, readUserCa } from "./authority.js";
 import { bundle, formatChains, isSameBundle, readChains, type Chain } from "./ca-bundle.js";
-import type { CertificateInput, CertificatePolicy } from "./input.js";
+import type { CertificateInput, CertificatePolicy, DesiredLeaf } from "./input.js";
 import { ANNOTATIONS, checkLeaf, type LeafAction } from "./leaf.js";
 
 /** A write to the authority's Secret. */
 export interface CaAction {
   readonly kind: "write-ca";
-  readonly step: "create" | "distribute" | "activate" | "drop";
+  readonly step: "create" | "adopt" | "distribute" | "activate" | "drop";
   readonly name: string;
   readonly reason: string;
   /** The Secret's entries, except those of a CA that is yet to be generated. */
@@ -57,6 +60,10 @@ export interface CertificatePlan extends Expiries {
   readonly phase: "absent" | "steady" | "distributing" | "replacing" | "damaged";
   /** Why something cannot be done, and what the user can do. */
   readonly blocked: string | undefined;
+  /** Whether that keeps a certificate from being issued. */
+  readonly isStalled: boolean;
+  /** The certificates to get from the issuer, including those that it has signed and that must still wait. */
+  readonly requests: readonly DesiredLeaf[];
   /** When to plan again even if nothing changes. */
   readonly nextMs: number;
 }
@@ -64,6 +71,8 @@ export interface CertificatePlan extends Expiries {
 type UserCa =
   | { readonly kind: "none" }
   | { readonly kind: "usable"; readonly authority: Authority }
+  /** An issuer with no answer at hand. */
+  | { readonly kind: "unknown" }
   | { readonly kind: "refused"; readonly reason: string };
 
 /** The minimum requeue delay in ms, so that an overdue but blocked renewal does not spin. */
@@ -75,7 +84,11 @@ function formatDuration(ms: number): string {
   return Math.abs(hours) >= 48 ? `${(hours / 24).toFixed(0)} days` : `${hours.toFixed(1)} hours`;
 }
 
-function checkUserCa({ userCa, userCaError, nowMs }: CertificateInput): UserCa {
+function checkUserCa({ userCa, userCaError, nowMs, issuer }: CertificateInput): UserCa {
+  if (issuer !== undefined) {
+    const [answer] = issuer.issued.values();
+    return answer === undefined ? { kind: "unknown" } : { kind: "usable", authority: answer.ca };
+  }
   if (userCa === undefined) return { kind: "none" };
   const authority = userCaError ?? readUserCa(userCa.content, nowMs);
   if (typeof authority !== "string") return { kind: "usable", authority };
@@ -94,13 +107,16 @@ function decide(input: CertificateInput): CertificatePlan {
   const userCa = checkUserCa(input);
   const state = readAuthority(input.ca, userCa.kind === "usable" ? userCa.authority : undefined);
   const refusal = userCa.kind === "refused" ? userCa.reason : undefined;
-  const idle = { actions: [], nextMs: Infinity, caExpiresMs: undefined, nextExpiryMs: undefined, blocked: refusal };
+  const idle = { actions: [], requests: [], nextMs: Infinity, caExpiresMs: undefined, nextExpiryMs: undefined };
   if (state.kind === "damaged") {
     const reason = `Secret ${input.caName}: ${state.reason}: restore it, or delete it to get a new CA`;
-    return { ...idle, phase: "damaged", blocked: reason };
+    return { ...idle, phase: "damaged", blocked: reason, isStalled: false };
   }
-  if (state.kind === "absent")
-    return { ...idle, phase: "absent", actions: userCa.kind === "refused" ? [] : [bootstrapCa(input, userCa)] };
+  if (state.kind === "absent") {
+    const actions = userCa.kind === "refused" || userCa.kind === "unknown" ? [] : [bootstrapCa(input, userCa)];
+    const requests = input.issuer === undefined ? [] : input.wanted;
+    return { ...idle, phase: "absent", blocked: refusal, isStalled: refusal !== undefined, actions, requests };
+  }
 
   const { active, next, old } = state;
   const phase = next !== undefined ? "distributing" : old.length > 0 ? "replacing" : "steady";
@@ -111,10 +127,22 @@ function decide(input: CertificateInput): CertificatePlan {
   );
   const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
   const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
-  const report = { phase, blocked: refusal, caExpiresMs: active.info.notAfterMs, nextExpiryMs } as const;
+  const isStalled = refusal !== undefined && leaves.some(({ needsIssuer }) => needsIssuer);
+  const needsAll = next !== undefined || !isIssuerKnown(input);
+  const requests = input.issuer ? input.wanted.filter((_leaf, at) => needsAll || leaves[at]?.needsIssuer) : [];
+  const report = {
+    phase,
+    blocked: refusal,
+    isStalled,
+    requests,
+    caExpiresMs: active.info.notAfterMs,
+    nextExpiryMs,
+  } as const;
   const wantsNew = rotationReason(input, userCa, active, next, old);
   if (wantsNew !== undefined) {
-    return { ...report, actions: [distribute(input, userCa, wantsNew)], nextMs: nowMs };
+    const isActive =
+      input.issuer !== undefined && userCa.kind === "usable" && isSameAuthority(userCa.authority, active);
+    return { ...report, actions: [isActive ? adopt(input) : distribute(input, userCa, wantsNew)], nextMs: nowMs };
   }
 
   const writes = leaves.flatMap(({ action }) => (action === undefined ? [] : [action]));
@@ -126,8 +154,7 @@ function decide(input: CertificateInput): CertificatePlan {
   if (phase === "distributing") {
     const isDistributed = leaves.every((leaf) => !leaf.exists || (leaf.trusts && leaf.writtenMs !== undefined));
     const readyMs = since + policy.propagationMs;
-    // Activation discards the old key, so the next CA must be able to sign.
-    const isDue = next?.keyPem !== undefined && isDistributed && (isExpired || readyMs <= nowMs);
+    const isDue = canActivate(input, active, next) && isDistributed && (isExpired || readyMs <= nowMs);
     const awaited = isDue && !isExpired ? missingTrustReason(input, next) : undefined;
     if (isDue && awaited === undefined)
       return { ...report, actions: [activate(input, [...old, active.certificates])], nextMs: nowMs };
@@ -140,6 +167,18 @@ function decide(input: CertificateInput): CertificatePlan {
     return { ...report, actions: [], nextMs: areAllReissued ? Math.min(readyMs, dueMs) : dueMs };
   }
   return { ...report, actions: writes, nextMs: dueMs };
+}
+
+/** Activation discards the old key, so the next CA must be able to sign. */
+function canActivate(input: CertificateInput, active: Authority, next: Authority | undefined): boolean {
+  const { issuer, wanted } = input;
+  if (issuer === undefined) return next?.keyPem !== undefined;
+  return isIssuerKnown(input) && (active.keyPem === undefined || wanted.every(({ name }) => issuer.issued.has(name)));
+}
+
+/** Whether the issuer has answered since `tls.issuerRef` or the annotation `rotate-ca` last changed. */
+function isIssuerKnown(input: CertificateInput): boolean {
+  return Object.entries(rotationAnnotations(input)).every(([key, value]) => input.ca?.annotations[key] === value);
 }
 
 /** Says who would refuse the certificates of the next CA; undefined: nobody. */
@@ -162,8 +201,9 @@ function rotationReason(
   next: Authority | undefined,
   old: readonly Chain[],
 ): string | undefined {
-  if (userCa.kind === "refused") return undefined;
+  if (userCa.kind === "refused" || userCa.kind === "unknown") return undefined;
   if (userCa.kind === "usable") {
+    if (input.issuer !== undefined && !isIssuerKnown(input)) return `the issuer is ${input.issuer.id}`;
     if (isSameAuthority(userCa.authority, next ?? active)) return undefined;
     return `the given CA is ${userCa.authority.info.subject}, not ${(next ?? active).info.subject}`;
   }
@@ -177,10 +217,10 @@ function rotationReason(
   return isRequested ? `annotation rheakv.io/rotate-ca is ${JSON.stringify(input.rotateCa)}` : undefined;
 }
 
-/** Remembers the request as fulfilled. */
-function rotationAnnotations({ ca, rotateCa }: CertificateInput): Readonly<Record<string, string>> {
+/** Remembers the request as fulfilled, and whose the new CA is. */
+function rotationAnnotations({ ca, rotateCa, issuer }: CertificateInput): Readonly<Record<string, string>> {
   const value = rotateCa ?? ca?.annotations[ANNOTATIONS.rotatedCa];
-  return value === undefined ? {} : { [ANNOTATIONS.rotatedCa]: value };
+  return defined({ [ANNOTATIONS.rotatedCa]: value, [ANNOTATIONS.issuer]: issuer?.id });
 }
 
 function bootstrapCa(input: CertificateInput, userCa: UserCa): CaAction {
@@ -206,6 +246,14 @@ function distribute(input: CertificateInput, userCa: UserCa, reason: string): Ca
   const { "next-ca.crt": _crt, "next-ca.key": _key, ...data } = input.ca?.data ?? {};
   const common = { kind: "write-ca", step: "distribute", name: input.caName, reason } as const;
   return { ...common, annotations: rotationAnnotations(input), ...addNextCa("next-ca", userCa, data) };
+}
+
+/** The issuer signs with the active CA, so no rotation is needed, and no key. */
+function adopt(input: CertificateInput): CaAction {
+  const { "ca.crt": crt = "", "old-ca.crt": old } = input.ca?.data ?? {};
+  const data = { "ca.crt": crt, ...defined({ "old-ca.crt": old }) };
+  const [reason, annotations] = ["the issuer uses the active CA", rotationAnnotations(input)];
+  return { kind: "write-ca", step: "adopt", name: input.caName, reason, data, annotations, make: undefined };
 }
 
 function activate(input: CertificateInput, retired: readonly Chain[]): CaAction {

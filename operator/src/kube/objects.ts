@@ -46,6 +46,21 @@ export type Service = Wire<Api.V1Service>;
 export type ServiceAccount = Wire<Api.V1ServiceAccount>;
 export type StorageClass = Wire<Api.V1StorageClass>;
 
+/** The fields of cert-manager's CertificateRequest that the operator uses. PEM is encoded in base64. */
+export interface CertificateRequest extends KubeObject {
+  readonly spec: {
+    readonly request: string;
+    readonly issuerRef: { readonly name: string; readonly kind?: string; readonly group?: string };
+    readonly duration?: string;
+    readonly usages?: readonly string[];
+  };
+  readonly status?: {
+    readonly conditions?: readonly Readonly<Partial<Record<"type" | "status" | "reason" | "message", string>>>[];
+    readonly certificate?: string;
+    readonly ca?: string;
+  };
+}
+
 /** An object of a custom resource whose type the caller does not need. */
 export interface CustomObject extends KubeObject {
   readonly spec?: unknown;

@@ -27,6 +27,12 @@ function clusterWide<T extends KubeObject>(group: string, version: string, plura
 
 /** Every kind in use here. */
 export const RESOURCES = {
+  certificateRequests: namespaced<Kube.CertificateRequest>(
+    "cert-manager.io",
+    "v1",
+    "certificaterequests",
+    "CertificateRequest",
+  ),
   clusterRoleBindings: clusterWide<Kube.ClusterRoleBinding>(
     "rbac.authorization.k8s.io",
     "v1",

@@ -87,6 +87,8 @@ export interface Blocked {
   readonly isRefusedWrite?: boolean;
   /** That write failed for a cause that may pass by itself, such as a timeout or a server error. */
   readonly isTransient?: true;
+  /** The reason that the conditions give for that write. Default WriteRefused. */
+  readonly conditionReason?: string;
 }
 
 /** One concern's contribution to the plan. See {@link joinParts}. */

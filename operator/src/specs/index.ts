@@ -37,6 +37,7 @@ export {
   annotatedSourceIds,
   ordinalOf,
   ownedBy,
+  ownMetadataOf,
   pdTrustSecretName,
   selectorOf,
   serviceAddress,

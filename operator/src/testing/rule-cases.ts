@@ -267,6 +267,20 @@ const SPECS: Rows = [
   ["TLS brought in", { tls: { enabled: false } }, {}, "tls.enabled is immutable"],
   ["another issuer", { tls: { issuerSecret: "a" } }, { tls: { issuerSecret: "b" } }, ACCEPTED],
   ["an issuer without TLS", undefined, { tls: { enabled: false, issuerSecret: "a" } }, "tls.issuerSecret requires TLS"],
+  ["a move to an issuer", { tls: {} }, { tls: { issuerRef: { name: "a" }, keyAlgorithm: "RSA" } }, ACCEPTED],
+  [
+    "issuerRef without TLS",
+    undefined,
+    { tls: { enabled: false, issuerRef: { name: "a" } } },
+    "tls.issuerRef requires TLS",
+  ],
+  [
+    "two issuers",
+    undefined,
+    { tls: { issuerRef: { name: "a" }, issuerSecret: "a" } },
+    "tls.issuerRef and tls.issuerSecret",
+  ],
+  ["a key type without an issuer", undefined, { tls: { keyAlgorithm: "RSA" } }, "tls.keyAlgorithm requires"],
   ["additional CAs", undefined, { tls: { additionalCAs: "-----BEGIN CERTIFICATE-----" } }, ACCEPTED],
   [
     "additional CAs without TLS",

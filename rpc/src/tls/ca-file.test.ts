@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import type { DetailedPeerCertificate } from "node:tls";
 import fc from "fast-check";
 import { certificate, holder, type Holder } from "../testing/certificates.js";
 import { CaFile, ISSUER_MARK } from "./ca-file.js";

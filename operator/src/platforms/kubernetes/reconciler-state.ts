@@ -1,7 +1,8 @@
 /** What the reconciler remembers about a cluster between reconciles. */
 import type { Admin } from "@rhea/client";
 import type { AgentReport, LastPoint } from "../../backup/index.js";
-import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
+import type { CertificatePlan, IssuedCertificate, SecretContent } from "../../certificates/index.js";
+import type { CertificateRequest } from "../../kube/index.js";
 import type { Blocked, MemberRecord, PdView } from "../../plan/index.js";
 
 /** One instance of a container, tracked to detect crash loops. */
@@ -18,6 +19,22 @@ export interface GuestRegistration {
   readonly authorities?: string;
   /** Why PD rejected it, as a phrase that follows the host's name. */
   readonly refusal?: string;
+}
+
+/** The attempts to get one certificate from `tls.issuerRef`. */
+export interface IssuerRequest {
+  /** What is requested. */
+  readonly key: string;
+  /** When the first attempt began. */
+  readonly sinceMs: number;
+  failures: number;
+  /** Why there is no certificate yet. */
+  problem?: string;
+  /** `atMs`: when it is to be sent, or was. */
+  state:
+    | { readonly kind: "unsent"; readonly atMs: number }
+    | { readonly kind: "pending"; readonly atMs: number; readonly sent: CertificateRequest; readonly keyPem: string }
+    | { readonly kind: "issued"; readonly certificate: IssuedCertificate };
 }
 
 /**
@@ -67,6 +84,8 @@ export class ReconcilerState {
   certificates: { readonly cacheKey: string; readonly plan: CertificatePlan } | undefined;
   /** The user-provided CA, as last read. */
   userCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
+  /** The certificates that the issuer is asked for, by the name of their Secret. */
+  readonly issuerRequests = new Map<string, IssuerRequest>();
   /** The last check of each copy of a user's Secret, by its `namespace/name`. */
   readonly secretCopies = new Map<
     string,

@@ -307,15 +307,29 @@ export interface PauseSpec {
   readonly reason?: string;
 }
 
+/** IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Whoever may request a rhea:// URI from that issuer is an administrator. Changes need no restart. */
+export interface IssuerRef {
+  /** Name of the issuer. */
+  readonly name: string;
+  /** Kind of the issuer, such as ClusterIssuer. An Issuer must be in the cluster's namespace. Defaults to Issuer. */
+  readonly kind?: string;
+  /** API group of the issuer. Defaults to cert-manager.io. */
+  readonly group?: string;
+}
+
 /** TlsSpec configures certificates for all components and clients. */
 export interface TlsSpec {
   /** Encrypts traffic and requires a certificate on all ports except the status ports. Immutable. Defaults to true. */
   readonly enabled?: boolean;
-  /** Secret in the cluster's namespace that holds the signing CA as tls.crt and tls.key, for example from cert-manager. If unset, the operator generates a CA. */
+  /** IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Whoever may request a rhea:// URI from that issuer is an administrator. Changes need no restart. */
+  readonly issuerRef?: IssuerRef;
+  /** Type of the keys in new requests to issuerRef, ECDSA with P-256 or RSA with 2,048 bits. Defaults to ECDSA. */
+  readonly keyAlgorithm?: "ECDSA" | "RSA";
+  /** Secret in the cluster's namespace that holds the signing CA as tls.crt and tls.key, for example from cert-manager. Without this or issuerRef, the operator generates a CA. */
   readonly issuerSecret?: string;
   /** Further CAs whose certificates are accepted, in PEM. Each can issue an administrator. List the CA that signs the certificates, not its root. Changes need no restart. */
   readonly additionalCAs?: string;
-  /** Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90. */
+  /** Validity of pod and client certificates, in days. An issuer may shorten it. They are renewed after two thirds of their validity, without a restart. Defaults to 90. */
   readonly leafValidDays?: number;
   /** Revokes the administrator's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in the Secret NAME-client. Set it to the current time. Removing it does not undo the revocation. */
   readonly revokeAdminCertificatesBefore?: string;
@@ -1251,6 +1265,24 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.additionalCAs) || !has(self.enabled) || self.enabled",
     "message": "tls.additionalCAs requires TLS: remove it, or enable TLS",
     "fieldPath": ".additionalCAs"
+  },
+  {
+    "path": "spec.tls",
+    "rule": "!has(self.issuerRef) || !has(self.enabled) || self.enabled",
+    "message": "tls.issuerRef requires TLS: remove it, or enable TLS",
+    "fieldPath": ".issuerRef"
+  },
+  {
+    "path": "spec.tls",
+    "rule": "!has(self.issuerRef) || !has(self.issuerSecret)",
+    "message": "tls.issuerRef and tls.issuerSecret are mutually exclusive",
+    "fieldPath": ".issuerRef"
+  },
+  {
+    "path": "spec.tls",
+    "rule": "!has(self.keyAlgorithm) || has(self.issuerRef)",
+    "message": "tls.keyAlgorithm requires tls.issuerRef: the operator's own certificates use ECDSA",
+    "fieldPath": ".keyAlgorithm"
   },
   {
     "path": "spec.gateway",
@@ -2894,6 +2926,21 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "rule": "!has(self.additionalCAs) || !has(self.enabled) || self.enabled",
               "message": "tls.additionalCAs requires TLS: remove it, or enable TLS",
               "fieldPath": ".additionalCAs"
+            },
+            {
+              "rule": "!has(self.issuerRef) || !has(self.enabled) || self.enabled",
+              "message": "tls.issuerRef requires TLS: remove it, or enable TLS",
+              "fieldPath": ".issuerRef"
+            },
+            {
+              "rule": "!has(self.issuerRef) || !has(self.issuerSecret)",
+              "message": "tls.issuerRef and tls.issuerSecret are mutually exclusive",
+              "fieldPath": ".issuerRef"
+            },
+            {
+              "rule": "!has(self.keyAlgorithm) || has(self.issuerRef)",
+              "message": "tls.keyAlgorithm requires tls.issuerRef: the operator's own certificates use ECDSA",
+              "fieldPath": ".keyAlgorithm"
             }
           ],
           "properties": {
@@ -2901,8 +2948,43 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "description": "Encrypts traffic and requires a certificate on all ports except the status ports. Immutable. Defaults to true.",
               "type": "boolean"
             },
+            "issuerRef": {
+              "description": "IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Whoever may request a rhea:// URI from that issuer is an administrator. Changes need no restart.",
+              "type": "object",
+              "required": [
+                "name"
+              ],
+              "properties": {
+                "name": {
+                  "description": "Name of the issuer.",
+                  "type": "string",
+                  "minLength": 1,
+                  "maxLength": 253
+                },
+                "kind": {
+                  "description": "Kind of the issuer, such as ClusterIssuer. An Issuer must be in the cluster's namespace. Defaults to Issuer.",
+                  "type": "string",
+                  "minLength": 1,
+                  "maxLength": 63
+                },
+                "group": {
+                  "description": "API group of the issuer. Defaults to cert-manager.io.",
+                  "type": "string",
+                  "minLength": 1,
+                  "maxLength": 253
+                }
+              }
+            },
+            "keyAlgorithm": {
+              "description": "Type of the keys in new requests to issuerRef, ECDSA with P-256 or RSA with 2,048 bits. Defaults to ECDSA.",
+              "type": "string",
+              "enum": [
+                "ECDSA",
+                "RSA"
+              ]
+            },
             "issuerSecret": {
-              "description": "Secret in the cluster's namespace that holds the signing CA as tls.crt and tls.key, for example from cert-manager. If unset, the operator generates a CA.",
+              "description": "Secret in the cluster's namespace that holds the signing CA as tls.crt and tls.key, for example from cert-manager. Without this or issuerRef, the operator generates a CA.",
               "type": "string",
               "minLength": 1,
               "maxLength": 253
@@ -2914,7 +2996,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "pattern": "-----BEGIN CERTIFICATE-----"
             },
             "leafValidDays": {
-              "description": "Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90.",
+              "description": "Validity of pod and client certificates, in days. An issuer may shorten it. They are renewed after two thirds of their validity, without a restart. Defaults to 90.",
               "type": "integer",
               "format": "int32",
               "minimum": 1,

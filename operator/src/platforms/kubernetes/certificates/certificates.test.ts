@@ -8,16 +8,11 @@ import { grpcNet } from "@rhea/rpc";
 import { folderPerTest, textMethod } from "@rhea/testkit";
 import { describeCertificate, issue } from "../../../certificates/index.js";
 import { RESOURCES } from "../../../kube/index.js";
-import { record } from "../../../plan/testing/plan-fixture.js";
-import { secretTexts, tlsSecretName } from "../../../specs/index.js";
-import { syncCertificates } from "./certificates.js";
 import { CLUSTERS } from "../deps.js";
-import type { ReconcileContext } from "../reconcile-context.js";
-import { makeFixture } from "../testing/platform-fixture.js";
+import { STORE, makeCertificateFixture } from "../testing/certificate-fixture.js";
 
 type Data = Readonly<Record<string, string>>;
 
-const STORE = tlsSecretName("demo-store-0");
 const GO_CA = fileURLToPath(new URL("../../../certificates/testing/go-ca.go", import.meta.url));
 const EC = "-newkey ec -pkeyopt ec_paramgen_curve:P-384";
 const Echo = { ...textMethod("Echo", "unary"), callers: ["admin"] };
@@ -27,24 +22,9 @@ const base64 = (data: Data) =>
 
 /** A cluster with certificates from the operator's own CA. */
 async function runningCluster() {
-  const fixture = makeFixture({ etcd: { enabled: true } });
-  const reconcilerState = {};
-  let wallMs = Date.now();
-  const pass = async (advanceMs = 0, settings = {}) => {
-    wallMs += advanceMs;
-    fixture.writes.splice(0);
-    const { blocked } = await syncCertificates({
-      deps: { ...fixture, settings, rng: nodeRng, logger: silentLogger },
-      reconcilerState,
-      times: { wallMs, nowMs: wallMs },
-      objects: fixture.objects(),
-      observed: { pds: [], stores: [record(0)] },
-      plan: { mode: "Reconcile", actions: [] },
-      writer: fixture.writer,
-    } as unknown as ReconcileContext);
-    return blocked.map(({ reason }) => reason).join("; ");
-  };
-  const read = (name: string): Data => secretTexts(fixture.get(RESOURCES.secrets, name) ?? {});
+  const { fixture, sync, read, leaf } = makeCertificateFixture({ etcd: { enabled: true } }, Date.now());
+  const pass = async (advanceMs = 0, settings = {}) =>
+    (await sync(advanceMs, { deps: { settings } })).blocked.map(({ reason }) => reason).join("; ");
   const give = (data: Data) => {
     fixture.put(RESOURCES.secrets, { metadata: { name: "own", namespace: "ns" }, data: base64(data) });
     fixture.edit(CLUSTERS, "demo", { spec: { tls: { issuerSecret: "own" } } });
@@ -57,7 +37,7 @@ async function runningCluster() {
     return pass();
   };
   await pass();
-  return { fixture, pass, skipWait, read, give, leaf: () => describeCertificate(read(STORE)["tls.crt"]!) };
+  return { fixture, pass, skipWait, read, give, leaf };
 }
 
 describe("the cluster domain", () => {
@@ -71,6 +51,15 @@ describe("the cluster domain", () => {
       before.map((name) => name.replace("cluster.local", "corp.test")),
     );
     assert.deepEqual(fixture.writes, [`apply secrets ${STORE}`]);
+  });
+});
+
+describe("a new cluster whose issuerSecret is unusable", () => {
+  it("names the cause for Stalled, and has no Secret to start a pod with", async () => {
+    const { sync } = makeCertificateFixture({ tls: { issuerSecret: "own" } }, 0);
+    const { blocked, missing } = await sync();
+    assert.match(blocked[0]?.reason ?? "", /Secret own cannot be the CA: it does not exist/);
+    assert.deepEqual([blocked[0]?.conditionReason, missing], ["CertificateNotIssued", [STORE, "demo-client"]]);
   });
 });
 

@@ -32,6 +32,7 @@ import {
 } from "../../../specs/index.js";
 import { isForeign, isOwnedByPredecessor, type ClusterObjects } from "../observe/cluster-objects.js";
 import { trustOfKeyspaces } from "../keyspaces/trust.js";
+import { collectIssued, notIssued, syncRequests } from "./issuer-requests.js";
 import { desiredLeaves } from "./leaf-certificates.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { retainableSecrets, withRetention } from "../execute/retention.js";
@@ -48,6 +49,10 @@ export interface CertificatesState extends Expiries {
 export interface CertificatesOutcome {
   readonly state: CertificatesState | undefined;
   readonly blocked: readonly Blocked[];
+  /** The wanted Secrets that do not exist yet. */
+  readonly missing?: readonly string[];
+  /** The issuer is expected to answer soon. */
+  readonly isWaiting?: boolean;
 }
 
 /** Create the CA, issue, and check that nothing is left. A rotation takes one step per reconcile. */
@@ -63,12 +68,12 @@ export async function syncCertificates(context: ReconcileContext): Promise<Certi
   const { deps, objects, writer } = context;
   if (!objects.desired.tls.isEnabled) return { state: undefined, blocked: await syncAddresses(context) };
   const pdTrust = pdTrustOf(deps.caches, objects);
-  const { state, blocked } = await syncOwnSecrets(context, pdTrust);
-  if (!pdTrust || context.plan.mode !== "Reconcile") return { state, blocked };
+  const own = await syncOwnSecrets(context, pdTrust);
+  if (!pdTrust || context.plan.mode !== "Reconcile") return own;
   const name = pdTrustSecretName(objects.identity);
   const wanted = buildSecret(objects.identity, name, { "ca.crt": pdTrust });
   const refused = await attempt(name, () => ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
-  return { state, blocked: [...blocked, ...refused] };
+  return { ...own, blocked: [...own.blocked, ...refused] };
 }
 
 async function syncAddresses({
@@ -98,55 +103,70 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const { "rheakv.io/rotate-ca": rotateCa, "rheakv.io/rotate-certificates": rotateCertificates } =
     objects.object.metadata?.annotations ?? {};
   const externalTrust = [...externalTrustBundles(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
-  const request = {
-    caName,
-    wanted,
-    rotateCa,
-    rotateCertificates,
-    externalTrust,
-    additionalCas: desired.tls.additionalCas,
-  };
+  const request = { caName, wanted, rotateCa, rotateCertificates, externalTrust };
   const versions = [...live, ...surplus].map(([name, { metadata }]) => `${name}@${metadata?.resourceVersion ?? ""}`);
   const cacheKey = JSON.stringify([versions, request, userCa?.content, desired.tls, identity.uid]);
+  const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
+  const missing = () => wanted.map(({ name }) => name).filter((name) => !contents.has(name));
   const known = reconcilerState.certificates;
-  if (known?.cacheKey === cacheKey && known.plan.actions.length === 0 && times.wallMs < known.plan.nextMs)
-    return outcome(known.plan, objects);
+  if (known?.cacheKey === cacheKey && times.wallMs < known.plan.nextMs)
+    return { ...outcome(known.plan, objects), missing: missing() };
 
   const policy = { ...DEFAULT_CERTIFICATE_POLICY, leafValidMs: desired.tls.leafValidMs };
-  const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
-  const env = { nowMs: times.wallMs, policy, rng: deps.rng };
-  const decide = (userCaError?: string) => {
-    const existing = new Map([...contents].filter(([name]) => name !== caName));
-    return planCertificates({ ...request, ...env, userCa, userCaError, ca: contents.get(caName), leaves: existing });
-  };
+  const input = { ...request, nowMs: times.wallMs, policy, userCa, additionalCas: desired.tls.additionalCas };
+  const issuer = await collectIssued(context, input);
+  const { plan, refused } = await writePlanned(context, { ...input, issuer }, live, contents);
+  if (refused === undefined) return { ...outcome(plan, objects), missing: missing() };
+  for (const { name } of wanted.filter(({ usages }) => usages === "client"))
+    refused.push(...(await attempt(name, () => syncClientFiles(context, name, live.get(name), contents.get(name)))));
+  for (const [name, secret] of surplus)
+    refused.push(...(await attempt(name, () => writer.remove(RESOURCES.secrets, secret))));
+  const { isWaiting, blocked: late } = await syncRequests(context, input, plan.requests, issuer?.issued);
+  const isSettled = refused.length + plan.actions.length + plan.requests.length === 0;
+  reconcilerState.certificates = isSettled ? { cacheKey, plan } : undefined;
+  const { state, blocked } = outcome(plan, objects);
+  return { state, blocked: [...blocked, ...refused, ...late], missing: missing(), isWaiting };
+}
+
+/**
+ * Plans and writes until nothing is left, and keeps `contents` up to date. Returns the last plan. `refused` is absent
+ * if nothing may be written in this reconcile.
+ */
+async function writePlanned(
+  context: ReconcileContext,
+  input: Omit<CertificateInput, "ca" | "leaves">,
+  live: ReadonlyMap<string, Secret>,
+  contents: Map<string, SecretContent>,
+): Promise<{ readonly plan: CertificatePlan; readonly refused?: Blocked[] }> {
+  const { deps, objects } = context;
+  const env = { nowMs: input.nowMs, policy: input.policy, rng: deps.rng };
+  const decide = (userCaError?: string) =>
+    planCertificates({ ...input, userCaError, ca: contents.get(input.caName), leaves: contents });
   let plan = decide();
   const isChangingCa = plan.actions.some((action) => action.kind === "write-ca" && action.step !== "drop");
-  const validationError = isChangingCa ? await validateUserCa({ userCa, wanted }, env) : undefined;
+  const validationError = isChangingCa ? await validateUserCa(input, env) : undefined;
   if (validationError !== undefined) plan = decide(validationError);
-  if (context.plan.mode !== "Reconcile") return outcome(plan, objects);
+  if (context.plan.mode !== "Reconcile") return { plan };
   const refused: Blocked[] = [];
   for (let round = 0; plan.actions.length > 0 && refused.length === 0 && round < ROUNDS; round++) {
     for (const action of plan.actions) {
       if (action.kind === "write-ca" && !live.has(action.name) && (await relabelIfUncached(context, action.name)))
-        return outcome(plan, objects);
+        return { plan };
       const write = async () => {
         const made = await makeSecret(action, env);
         await writeSecret(context, made, live.get(action.name));
         contents.set(made.name, made);
-        const { key: cluster } = objects;
-        deps.logger.log("info", "certificate written", { cluster, secret: made.name, reason: action.reason });
+        deps.logger.log("info", "certificate written", {
+          cluster: objects.key,
+          secret: made.name,
+          reason: action.reason,
+        });
       };
       refused.push(...(await attempt(action.name, write)));
     }
     plan = decide(validationError);
   }
-  for (const { name } of wanted.filter(({ usages }) => usages === "client"))
-    refused.push(...(await attempt(name, () => syncClientFiles(context, name, live.get(name), contents.get(name)))));
-  for (const [name, secret] of surplus)
-    refused.push(...(await attempt(name, () => writer.remove(RESOURCES.secrets, secret))));
-  if (refused.length === 0) reconcilerState.certificates = { cacheKey, plan };
-  const { state, blocked } = outcome(plan, objects);
-  return { state, blocked: [...blocked, ...refused] };
+  return { plan, refused };
 }
 
 function secretsOf(
@@ -249,21 +269,13 @@ const ROTATIONS: Partial<Record<CertificatePlan["phase"], string>> = {
 };
 
 function outcome(plan: CertificatePlan, { identity, desired: { tls } }: ClusterObjects): CertificatesOutcome {
-  const { caExpiresMs, nextExpiryMs, phase, blocked } = plan;
+  const { caExpiresMs, nextExpiryMs, phase, blocked: reason, isStalled } = plan;
+  const object = caSecretName(identity);
+  const blocked: Blocked[] = reason === undefined ? [] : [isStalled ? notIssued(object, reason) : { object, reason }];
   const invalid = tls.additionalCas === undefined ? undefined : checkAdditionalCas(tls.additionalCas);
-  return {
-    state: { caExpiresMs, nextExpiryMs, rotation: ROTATIONS[phase] },
-    blocked: [
-      ...(blocked === undefined ? [] : [{ object: caSecretName(identity), reason: blocked }]),
-      ...(invalid === undefined
-        ? []
-        : [
-            {
-              object: "tls.additionalCAs",
-              reason: `it ${invalid}, so none of its CAs is trusted`,
-              isRefusedWrite: true,
-            },
-          ]),
-    ],
-  };
+  if (invalid !== undefined) {
+    const problem = { object: "tls.additionalCAs", reason: `it ${invalid}, so none of its CAs is trusted` };
+    blocked.push({ ...problem, isRefusedWrite: true, conditionReason: "InvalidCA" });
+  }
+  return { state: { caExpiresMs, nextExpiryMs, rotation: ROTATIONS[phase] }, blocked };
 }

@@ -56,7 +56,7 @@ export function desiredLeaves(
         ];
   // The name constraints of a user's CA may permit only IPv4.
   const addresses =
-    desired.tls.issuerSecret === undefined
+    (desired.tls.issuerSecret ?? desired.tls.issuer) === undefined
       ? { ipAddresses: [...LOCAL.ipAddresses, "::1"] }
       : { ipAddresses: LOCAL.ipAddresses, toleratedAddresses: ["::1"] };
   const admin = clientSecretName(identity);

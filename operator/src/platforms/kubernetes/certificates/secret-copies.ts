@@ -77,7 +77,7 @@ function gatewayCaCopies({ deps, objects: { identity, desired, object } }: Conte
     what: "the gateway's CA certificate",
     alternative: "set spec.gateway.certificateSecret",
     // Clients may already trust a CA that the user chose.
-    isOptional: (desired.gateway.certificateSecret ?? desired.tls.issuerSecret) !== undefined,
+    isOptional: (desired.gateway.certificateSecret ?? desired.tls.issuerSecret ?? desired.tls.issuer) !== undefined,
   };
   const accounts = (object.spec.users ?? []).flatMap(({ serviceAccounts = [] }) => serviceAccounts);
   return new Map(accounts.map(({ namespace }) => [`${namespace}/${name}`, { ...common, namespace }]));

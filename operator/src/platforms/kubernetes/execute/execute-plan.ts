@@ -1,6 +1,7 @@
 /** The phase of a reconcile that writes. write-order.test.ts checks the order that protects volumes. */
 import { isRoleSettled } from "../../../backup/index.js";
 import { isStart, type Blocked } from "../../../plan/index.js";
+import { tlsSecretName } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import { stopAgentFirst } from "../backups/last-point.js";
 import { beginNewCluster, needsNewCluster, removeLostCluster } from "../backups/lost-volumes.js";
@@ -101,7 +102,7 @@ interface Applied extends Pick<Outcome, "blocked" | "certificates"> {
 async function applyPlan(context: ReconcileContext): Promise<Applied> {
   const { deps, reconcilerState, objects, observed, plan: planned } = context;
   const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
-  const { state, blocked } = await syncCertificates(syncContext);
+  const { state, blocked, missing = [], isWaiting = false } = await syncCertificates(syncContext);
   // The Plan and Paused modes write only the status from here on.
   if (planned.mode !== "Reconcile")
     return { failures: 0, blocked: [...planned.blocked, ...blocked], certificates: state };
@@ -116,7 +117,9 @@ async function applyPlan(context: ReconcileContext): Promise<Applied> {
       ? planned.actions
       : planned.actions.filter((action) => !needsPersistedState(action, observed));
   const discarded = await discardUnboundClaims(syncContext);
-  const possible = actions.filter((action) => !isStart(action) || !discarded.names.includes(objectOf(action)));
+  // A pod without its certificate would only wait out the kubelet's backoff, and count as a failed member.
+  const canStart = (name: string) => !discarded.names.includes(name) && !missing.includes(tlsSecretName(name));
+  const possible = actions.filter((action) => !isStart(action) || canStart(objectOf(action)));
   const failed = [...discarded.refused, ...(await executeActions({ ...context, pd }, possible))];
   failed.push(...(await preemptForData(context, failed)));
   const isPdReachable =
@@ -126,7 +129,7 @@ async function applyPlan(context: ReconcileContext): Promise<Applied> {
   const copies = await syncSecretCopies(context);
   failed.push(...(await syncCommonMetadata(deps.caches, objects, withSyncBudget(context.writer, deps.clock))));
   return {
-    failures: failed.length + Number(hasGuestsWaiting),
+    failures: failed.length + Number(hasGuestsWaiting || isWaiting),
     blocked: [...planned.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed, ...copies],
     certificates: state,
   };

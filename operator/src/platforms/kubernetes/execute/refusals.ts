@@ -50,16 +50,17 @@ export function withLastingRefusals(
 ): Plan {
   const keyOf = ({ object, reason }: Blocked) => `${object}: ${withoutNumbers(reason)}`;
   const old = new Set(reported.filter(({ since = "" }) => wallMs - Date.parse(since) >= STALLED_AFTER_MS).map(keyOf));
-  const causes = blocked
-    .filter((each) => each.isRefusedWrite === true && each.isTransient !== true && old.has(keyOf(each)))
-    .map(describeBlocked);
+  const lasting = blocked.filter(
+    (each) => each.isRefusedWrite === true && each.isTransient !== true && old.has(keyOf(each)),
+  );
+  const [causes, reason] = [lasting.map(describeBlocked), lasting[0]?.conditionReason ?? "WriteRefused"];
   if (causes.length === 0) return plan;
   const conditions = plan.status.conditions.map((condition): typeof condition => {
     if (condition.type === "Reconciling") return { ...condition, status: "False", reason: "Waiting", message: "" };
     if (condition.type !== "Stalled") return condition;
     return condition.status === "True"
       ? { ...condition, message: [condition.message, ...causes].join("; ") }
-      : { ...condition, status: "True", reason: "WriteRefused", message: causes.join("; ") };
+      : { ...condition, status: "True", reason, message: causes.join("; ") };
   });
   return { ...plan, status: { ...plan.status, conditions } };
 }

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import type { GuestCluster, GuestRequest } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
+import { createRandom } from "@rhea/testkit";
 import type { RheaClusterSpec } from "../../../api/index.js";
+import { createCa } from "../../../certificates/index.js";
 import { RESOURCES, type KubeClient, type KubeObject, type Resource } from "../../../kube/index.js";
 import { CLUSTER_ID_ANNOTATION, buildNetworkPolicy, buildStorePod, labelsOf } from "../../../specs/index.js";
 import { gatherObjects } from "../observe/cluster-objects.js";
@@ -78,32 +80,46 @@ function makeHost() {
 }
 
 describe("a host's guests", () => {
+  let [A, B] = ["", ""];
+  before(async () => {
+    const newCa = async (name: string) =>
+      (await createCa({ name, nowMs: 0, validMs: 1, rng: createRandom(1) })).certPem;
+    [A, B] = [await newCa("a"), await newCa("b")];
+  });
+
+  it("are admitted with their additional CAs", async () => {
+    const host = makeHost();
+    host.putGuest({ tls: { additionalCAs: B } });
+    host.putCa({ "ca.crt": A });
+    assert.deepEqual(await host.sync(), [`add 42 ${A}${B} false`]);
+  });
+
   it("are admitted with their CAs and never a key, once, and again when those change", async () => {
     const host = makeHost();
     assert.deepEqual(await host.sync(), []);
     host.putGuest();
     assert.deepEqual(await host.sync(), [], "it has no CA yet");
-    host.putCa({ "ca.crt": "A", "ca.key": "secret" });
-    assert.deepEqual([await host.sync(), await host.sync()], [["add 42 A false"], []]);
-    host.putCa({ "ca.crt": "A", "next-ca.crt": "B" });
-    assert.equal(externalTrustBundles(host.deps, host.guest())[0]?.pem, "A");
-    assert.deepEqual(await host.sync(), ["add 42 AB false"]);
-    assert.equal(externalTrustBundles(host.deps, host.guest())[0]?.pem, "AB");
+    host.putCa({ "ca.crt": A, "ca.key": "secret" });
+    assert.deepEqual([await host.sync(), await host.sync()], [[`add 42 ${A} false`], []]);
+    host.putCa({ "ca.crt": A, "next-ca.crt": B });
+    assert.equal(externalTrustBundles(host.deps, host.guest())[0]?.pem, A);
+    assert.deepEqual(await host.sync(), [`add 42 ${A}${B} false`]);
+    assert.equal(externalTrustBundles(host.deps, host.guest())[0]?.pem, A + B);
   });
 
   it("are admitted as having data where PD has forgotten one with volumes", async () => {
     const host = makeHost();
     host.putGuest();
-    host.putCa({ "ca.crt": "A" });
+    host.putCa({ "ca.crt": A });
     host.put(RESOURCES.persistentVolumeClaims, CLAIM);
-    assert.deepEqual(await host.sync(), ["add 42 A true"]);
+    assert.deepEqual(await host.sync(), [`add 42 ${A} true`]);
   });
 
   it("are removed only when neither cluster nor volume is left, and never one that a person admitted", async () => {
     const host = makeHost();
     host.registrationOf.set(7, { clusterId: 7, origin: "user" });
     host.putGuest();
-    host.putCa({ "ca.crt": "A" });
+    host.putCa({ "ca.crt": A });
     await host.sync();
     host.put(RESOURCES.persistentVolumeClaims, CLAIM);
     host.drop("rheaclusters", "orders");

@@ -138,10 +138,15 @@ function withBlocked(
   const added = blocked.filter((entry) => !plan.blocked.includes(entry));
   if (added.length === 0) return conditions;
   const messages = added.map(describeBlocked);
-  const isRefused = added.some(({ isRefusedWrite }) => isRefusedWrite === true);
+  const refused = added.find(({ isRefusedWrite }) => isRefusedWrite === true);
   return conditions.map((condition) => {
-    if (condition.type === "Ready" && condition.status === "True" && isRefused)
-      return { ...condition, status: "False", reason: "WriteRefused", message: messages.join("; ") };
+    if (condition.type === "Ready" && condition.status === "True" && refused !== undefined)
+      return {
+        ...condition,
+        status: "False",
+        reason: refused.conditionReason ?? "WriteRefused",
+        message: messages.join("; "),
+      };
     if (condition.type !== "Blocked") return condition;
     const message = [...(condition.message === "" ? [] : [condition.message]), ...messages].join("; ");
     return { ...condition, status: "True", reason: "Held", message };

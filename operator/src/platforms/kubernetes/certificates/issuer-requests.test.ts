@@ -1,0 +1,256 @@
+import assert from "node:assert/strict";
+import { createPrivateKey, webcrypto } from "node:crypto";
+import { RheaError } from "@rhea/common";
+import { nodeRng } from "@rhea/common/env-node";
+import { createCa, describeCertificate, type KeyPair } from "../../../certificates/index.js";
+import { splitPem } from "../../../certificates/parse.js";
+import { RESOURCES, type CertificateRequest } from "../../../kube/index.js";
+import { CLUSTERS } from "../deps.js";
+import { STORE, makeCertificateFixture } from "../testing/certificate-fixture.js";
+
+const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
+const START_MS = Date.UTC(2030, 0, 1);
+const REQUESTS = RESOURCES.certificateRequests;
+const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+const APPROVED = { type: "Approved", status: "True" };
+const ISSUER = { issuerRef: { name: "company" } };
+
+const newCa = (name: string, validMs = 3_650 * DAY_MS, nowMs = START_MS) =>
+  createCa({ name, nowMs, validMs, rng: nodeRng });
+const base64 = (text: string) => Buffer.from(text).toString("base64");
+
+interface Issuer {
+  ca: KeyPair;
+  validMs?: number;
+  backdateMs?: number;
+  /** Changes the requested names. */
+  names?: (requested: { type: string; value: string }[]) => { type: string; value: string }[];
+  /** Answers without a certificate. */
+  refuse?: (name: string) => object[] | undefined;
+  omitsCa?: boolean;
+}
+
+/** The status with which cert-manager's CA issuer answers: it does not cap a certificate at its CA's expiry. */
+async function answer({ metadata, spec }: CertificateRequest, issuer: Issuer, nowMs: number): Promise<object> {
+  const { ca, validMs = Number.parseInt(spec.duration!, 10) * HOUR_MS, backdateMs = 0, names } = issuer;
+  const conditions = issuer.refuse?.(metadata!.name!);
+  if (conditions !== undefined) return { conditions };
+  const x509 = await import("@peculiar/x509");
+  const csr = new x509.Pkcs10CertificateRequest(Buffer.from(spec.request, "base64").toString());
+  assert.ok(await csr.verify(webcrypto));
+  const key = createPrivateKey(ca.keyPem).export({ type: "pkcs8", format: "der" });
+  const certificate = await x509.X509CertificateGenerator.create(
+    {
+      subject: csr.subjectName,
+      issuer: new x509.X509Certificate(ca.certPem).subjectName,
+      notBefore: new Date(nowMs - backdateMs),
+      notAfter: new Date(nowMs + validMs),
+      signingAlgorithm: ALGORITHM,
+      publicKey: csr.publicKey,
+      signingKey: await webcrypto.subtle.importKey("pkcs8", key, ALGORITHM, false, ["sign"]),
+      extensions: csr.extensions.map((each) =>
+        each instanceof x509.SubjectAlternativeNameExtension
+          ? new x509.SubjectAlternativeNameExtension((names?.(each.names.toJSON()) ?? each.names.toJSON()) as never)
+          : each,
+      ),
+    },
+    webcrypto,
+  );
+  return {
+    conditions: [APPROVED, { type: "Ready", status: "True" }],
+    certificate: base64(certificate.toString("pem")),
+    ca: issuer.omitsCa ? "" : base64(ca.certPem),
+  };
+}
+
+async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER) {
+  const cluster = makeCertificateFixture({ tls }, START_MS);
+  const { fixture, sync, read, leaf, nowMs } = cluster;
+  const issuer: Issuer = { ca: await newCa("first"), ...more };
+  const requests = async () => (await fixture.kube.list(REQUESTS, { namespace: "ns" })).items;
+  let answers = 0;
+  /** One reconcile, after which the issuer answers. Returns what is blocked. */
+  const step = async (advanceMs = 1_000) => {
+    const { blocked } = await sync(advanceMs);
+    for (const request of (await requests()).filter(({ status }) => status === undefined)) {
+      fixture.edit(REQUESTS, request.metadata!.name!, { status: await answer(request, issuer, nowMs()) });
+      answers++;
+    }
+    // No peer may ever meet a certificate whose CA it lacks.
+    if (read(STORE)["tls.crt"] && read("demo-client")["tls.crt"])
+      for (const [own, other] of [
+        [STORE, "demo-client"],
+        ["demo-client", STORE],
+      ] as const)
+        assert.ok(trusted(other).includes(leaf(own).issuer));
+    return blocked.map(({ reason }) => reason).join("; ");
+  };
+  const trusted = (name = STORE) => splitPem(read(name)["ca.crt"]!).map((pem) => describeCertificate(pem).subject);
+  const steps = async (count: number, advanceMs?: number) => {
+    let blocked = "";
+    for (let at = 0; at < count; at++) blocked = await step(advanceMs);
+    return blocked;
+  };
+  const edit = (patch: object) => fixture.edit(CLUSTERS, "demo", patch);
+  return { ...cluster, issuer, requests, step, steps, trusted, edit, answers: () => answers };
+}
+
+describe("tls.issuerRef @slow", function () {
+  this.timeout(30_000);
+
+  it("starts a cluster with no CA key, and then leaves the API server alone", async () => {
+    const { fixture, sync, step, read, leaf, requests, issuer } = await makeCluster();
+    assert.deepEqual((await sync()).missing, [STORE, "demo-client"]);
+    const [request] = await requests();
+    assert.deepEqual(request?.spec.issuerRef, { name: "company", kind: "Issuer", group: "cert-manager.io" });
+    await step();
+    assert.deepEqual((await sync(1_000)).missing, []);
+    assert.deepEqual(read("demo-ca"), { "ca.crt": issuer.ca.certPem });
+    assert.match(leaf().uris.join(), /^rhea:\/\/\d+\/store\/demo-store-0$/);
+    assert.deepEqual(await requests(), []);
+    await step(DAY_MS);
+    assert.deepEqual(fixture.writes, []);
+  });
+
+  it("renews after two thirds of what the issuer grants, and accepts names that it adds", async () => {
+    const names: Issuer["names"] = (all) => [
+      ...all,
+      { type: "dns", value: "x.corp" },
+      { type: "url", value: "spiffe://corp/x" },
+    ];
+    const { steps, leaf, answers } = await makeCluster({ validMs: HOUR_MS, names });
+    await steps(2);
+    const { serial } = leaf();
+    await steps(3, 13 * MINUTE_MS);
+    assert.equal(leaf().serial, serial);
+    assert.equal(await steps(3, MINUTE_MS), "");
+    assert.notEqual(leaf().serial, serial);
+    assert.equal(answers(), 4);
+  });
+
+  const denied = [{ type: "Denied", status: "True", message: "no policy" }];
+  const problems: Record<string, [Partial<Issuer>, RegExp]> = {
+    "is not approved": [{ refuse: () => [] }, /demo-store-0-tls and 1 more: it is not approved/],
+    "is denied": [{ refuse: () => denied }, /denied: no policy/],
+    "has no issuer": [{ refuse: () => [APPROVED] }, /no issuer has answered/],
+    fails: [{ refuse: () => [{ type: "Ready", reason: "Failed", message: "needs RSA" }] }, /failed: needs RSA/],
+    "loses its URI": [{ names: (all) => all.filter(({ type }) => type !== "url") }, /names no role, not rhea:/],
+    "gains a role": [{ names: (all) => [...all, { type: "url", value: "rhea://1/admin/x" }] }, /admin\/x, not rhea:/],
+    "loses its names": [{ names: (all) => all.filter(({ type }) => type !== "dns") }, /its names are missing/],
+    "comes without its CA": [{ omitsCa: true }, /without the CA CN=first/],
+    "gets an expired certificate": [{ backdateMs: HOUR_MS, validMs: 0 }, /has expired/],
+    "gets a certificate from the future": [{ backdateMs: -10 * MINUTE_MS }, /not valid yet/],
+  };
+  for (const [name, [fault, cause]] of Object.entries(problems))
+    it(`reports a request that ${name} without flapping, and recovers`, async () => {
+      const { fixture, step, steps, sync, read, issuer, answers, requests } = await makeCluster(fault);
+      assert.equal(await steps(2), "");
+      await steps(3, 4_000);
+      for (let at = 0; at < 12; at++) assert.match(await step(4_000), cause);
+      assert.equal((await sync()).blocked[0]?.conditionReason, "CertificateNotIssued");
+      assert.deepEqual(read(STORE), {});
+      assert.ok(answers() <= 8, `${answers()} requests`);
+      for (const field of Object.keys(fault)) Reflect.deleteProperty(issuer, field);
+      for (const { metadata } of await requests()) fixture.edit(REQUESTS, metadata!.name!, { status: null });
+      assert.equal(await steps(4, 5 * MINUTE_MS), "");
+      assert.ok(read(STORE)["tls.key"]);
+    });
+
+  it("reports that cert-manager is missing", async () => {
+    const { fixture, sync } = await makeCluster();
+    const create = () => Promise.reject(new RheaError("KUBE_NOT_FOUND", "the server could not find the resource"));
+    const deps = { kube: { ...fixture.kube, create } };
+    await sync(0, { deps });
+    assert.match((await sync(10_000, { deps })).blocked[0]?.reason ?? "", /cert-manager is not installed/);
+  });
+
+  it("takes no answer to a request that was replaced with one for another issuer", async () => {
+    const { fixture, sync, step, read, requests } = await makeCluster();
+    await step();
+    for (const { metadata } of await requests())
+      fixture.edit(REQUESTS, metadata!.name!, { spec: { issuerRef: { name: "mine" } } });
+    assert.match((await sync(10_000)).blocked[0]?.reason ?? "", /deleted or replaced/);
+    assert.deepEqual(read("demo-ca"), {});
+  });
+
+  it("moves a cluster to the issuer, and keeps its own CA until the issuer has signed everything", async () => {
+    const refuse = (name: string) => (name === "demo-client" ? denied : undefined);
+    const { steps, edit, read, leaf, issuer, trusted } = await makeCluster({ refuse }, {});
+    await steps(1);
+    edit({ spec: { tls: ISSUER } });
+    assert.match(await steps(5, MINUTE_MS), /demo-client: it was denied/);
+    assert.ok(read("demo-ca")["ca.key"]);
+    assert.match(leaf().issuer, /demo-ca/);
+    delete issuer.refuse;
+    assert.equal(await steps(4, MINUTE_MS), "");
+    assert.match(leaf().issuer, /first/);
+    assert.deepEqual(Object.keys(read("demo-ca")), ["ca.crt", "old-ca.crt"]);
+    await steps(1, HOUR_MS);
+    assert.deepEqual(trusted(), [leaf().issuer]);
+  });
+
+  it("distributes another issuer's CA first, through restarts, and retires the old one despite short certificates", async () => {
+    const { steps, edit, leaf, issuer, trusted, restartOperator } = await makeCluster({ validMs: 30 * MINUTE_MS });
+    await steps(2);
+    issuer.ca = await newCa("second");
+    edit({ spec: { tls: { issuerRef: { name: "other" } } } });
+    await steps(2);
+    assert.equal(trusted().length, 2);
+    restartOperator();
+    await steps(3, 30_000);
+    assert.match(leaf().issuer, /first/);
+    restartOperator();
+    assert.equal(await steps(3, 30_000), "");
+    assert.match(leaf().issuer, /second/);
+    assert.equal(await steps(13, 5 * MINUTE_MS), "");
+    assert.deepEqual(trusted(), [leaf().issuer]);
+  });
+
+  it("drops the CA of an issuer that is reverted before it was used", async () => {
+    const { steps, edit, leaf, issuer, trusted } = await makeCluster();
+    await steps(2);
+    const [first, { serial }] = [issuer.ca, leaf()];
+    issuer.ca = await newCa("second");
+    edit({ spec: { tls: { issuerRef: { name: "other" } } } });
+    await steps(2);
+    issuer.ca = first;
+    edit({ spec: { tls: ISSUER } });
+    await steps(3);
+    assert.deepEqual([trusted(), leaf().serial], [[leaf().issuer], serial]);
+  });
+
+  it("finds the issuer's new CA before the old one expires, or on the annotation rotate-ca", async () => {
+    const { steps, edit, leaf, issuer } = await makeCluster({ ca: await newCa("brief", 3 * DAY_MS) });
+    await steps(2);
+    issuer.ca = await newCa("second");
+    await steps(1, 2 * DAY_MS + MINUTE_MS);
+    await steps(4, MINUTE_MS);
+    assert.match(leaf().issuer, /second/);
+    issuer.ca = await newCa("third");
+    edit({ metadata: { annotations: { "rheakv.io/rotate-ca": "1" } } });
+    await steps(5, MINUTE_MS);
+    assert.match(leaf().issuer, /third/);
+  });
+
+  it("requests again until a backdating issuer's certificate is newer than the revocation", async () => {
+    const { steps, edit, leaf, nowMs } = await makeCluster({ backdateMs: 30_000 });
+    await steps(2);
+    const revokedMs = nowMs();
+    edit({ spec: { tls: { revokeAdminCertificatesBefore: new Date(revokedMs).toISOString() } } });
+    assert.match(await steps(4, 5_000), /backdated/);
+    assert.equal(await steps(12, 5_000), "");
+    assert.ok(leaf("demo-client").notBeforeMs >= revokedMs);
+  });
+
+  it("returns to its own CA, and withdraws its requests", async () => {
+    const { steps, edit, leaf, issuer, requests } = await makeCluster();
+    await steps(2);
+    issuer.refuse = () => [];
+    edit({ metadata: { annotations: { "rheakv.io/rotate-certificates": "1" } } });
+    await steps(1);
+    edit({ spec: { tls: { issuerRef: null } } });
+    assert.equal(await steps(4, MINUTE_MS), "");
+    assert.match(leaf().issuer, /demo-ca/);
+    assert.deepEqual(await requests(), []);
+  });
+});

@@ -256,7 +256,8 @@ async function runAll() {
   if (given === undefined) {
     await removeLeftovers();
     await step("Kubernetes: build", [CLUSTER, "build"]);
-    if (alone.some((file) => file.includes("flux"))) await step("Flux: build", ["bash", ".ci/install", "flux"]);
+    for (const tool of ["flux", "cert-manager"])
+      if (alone.some((file) => file.includes(tool))) await step(`${tool}: build`, ["bash", ".ci/install", tool]);
     isUp = true;
     await step(`Kubernetes: start ${options.nodes} nodes`, [CLUSTER, "up", "--nodes", String(options.nodes)]);
     if (options.cluster !== undefined) await removeKept();

@@ -25,19 +25,25 @@ interface Review {
   readonly request: { readonly uid: string; readonly object: { readonly spec: { readonly securityContext?: object } } };
 }
 
-function mutate({ request: { uid, object } }: Review): object {
+function injectSidecar({ request: { object } }: Review): readonly object[] {
   const securityContext = { runAsUser: FIRST_UID, fsGroup: FIRST_UID, ...object.spec.securityContext };
-  const operations = [
+  return [
     { op: "add", path: "/spec/securityContext", value: securityContext },
     { op: "add", path: "/spec/containers/0", value: CONTAINER },
   ];
-  const patch = Buffer.from(JSON.stringify(operations)).toString("base64");
-  const response = { uid, allowed: true, patchType: "JSONPatch", patch };
-  return { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response };
 }
 
-/** Serves until the process exits. Returns the webhook's `clientConfig`. */
-async function startWebhook(): Promise<object> {
+/** Serves until the process exits. `patchOf` returns a JSON patch. Returns the webhook's configuration. */
+async function startWebhook(
+  lane: Lane,
+  rules: readonly object[],
+  patchOf: (review: Review) => readonly object[],
+): Promise<object> {
+  const mutate = (review: Review) => {
+    const patch = Buffer.from(JSON.stringify(patchOf(review))).toString("base64");
+    const response = { uid: review.request.uid, allowed: true, patchType: "JSONPatch", patch };
+    return { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response };
+  };
   const validity = { nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng };
   const ca = await createCa({ ...validity, name: "webhook" });
   const names = { commonName: "webhook", dnsNames: [], ipAddresses: [HOST_ADDRESS] };
@@ -50,7 +56,15 @@ async function startWebhook(): Promise<object> {
   });
   await once(server.listen(0, HOST_ADDRESS).unref(), "listening");
   const { port } = server.address() as AddressInfo;
-  return { url: `https://${HOST_ADDRESS}:${port}`, caBundle: Buffer.from(ca.certPem).toString("base64") };
+  const webhook = {
+    name: "mutate.test.rheakv.io",
+    admissionReviewVersions: ["v1"],
+    sideEffects: "None",
+    clientConfig: { url: `https://${HOST_ADDRESS}:${port}`, caBundle: Buffer.from(ca.certPem).toString("base64") },
+    namespaceSelector: selectorOf(lane),
+    rules,
+  };
+  return { kind: "MutatingWebhookConfiguration", webhooks: [webhook] };
 }
 
 /**
@@ -58,22 +72,12 @@ async function startWebhook(): Promise<object> {
  * range, as on OpenShift with a service mesh.
  */
 export async function enforcePlatformAdmission(lane: Lane): Promise<void> {
-  const webhook = {
-    name: "inject.test.rheakv.io",
-    admissionReviewVersions: ["v1"],
-    sideEffects: "None",
-    clientConfig: await startWebhook(),
-    namespaceSelector: selectorOf(lane),
-    rules: POD_CREATION,
-  };
+  const webhook = await startWebhook(lane, POD_CREATION, injectSidecar);
   const validations = ID_FIELDS.map((field) => ({
     expression: `object.spec.?securityContext.?${field}.orValue(${FIRST_UID}) >= ${FIRST_UID}`,
     message: `${field} must be in the namespace's range`,
   }));
-  await createForNamespace(lane, [
-    { kind: "MutatingWebhookConfiguration", webhooks: [webhook] },
-    ...policyOf(lane, POD_CREATION, validations),
-  ]);
+  await createForNamespace(lane, [webhook, ...policyOf(lane, POD_CREATION, validations)]);
 
   const dryRun = (securityContext: object) => {
     const spec = { securityContext, containers: [{ ...CONTAINER, name: "main" }] };
@@ -82,6 +86,24 @@ export async function enforcePlatformAdmission(lane: Lane): Promise<void> {
   };
   await until("the webhook is called", async () => (await dryRun({})).includes(SIDECAR), 30_000);
   await until("the policy applies", async () => (await dryRun({ runAsUser: 65_532 })).includes("'s range"), 30_000);
+}
+
+/** Shortens the duration of every new CertificateRequest, as an issuer with a maximum lifetime does. */
+export async function limitCertificates(lane: Lane, seconds: number): Promise<void> {
+  const rule = { ...POD_CREATION[0], apiGroups: ["cert-manager.io"], resources: ["certificaterequests"] };
+  const value = `${seconds}s`;
+  await createForNamespace(lane, [
+    await startWebhook(lane, [rule], () => [{ op: "add", path: "/spec/duration", value }]),
+  ]);
+  const spec = { request: "AA==", issuerRef: { name: "none" } };
+  const input = JSON.stringify({
+    apiVersion: "cert-manager.io/v1",
+    kind: "CertificateRequest",
+    metadata: { name: "probe" },
+    spec,
+  });
+  const probe = () => lane.kubectl(["create", "--dry-run=server", "-o", "json", "-f", "-"], { input });
+  await until("the webhook is called", async () => (await probe()).includes(`"${value}"`), 30_000);
 }
 
 /** Refuses the creation of these resources without the label, as Kyverno's and Gatekeeper's required labels do. */

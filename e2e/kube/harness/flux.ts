@@ -1,11 +1,10 @@
 /** Flux's source-controller and kustomize-controller, as processes beside the test cluster's control plane. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "@rhea/testkit";
 import { mustRun } from "./command.js";
+import { startController } from "./controller-process.js";
 
 export interface Flux {
   /** Stops the controllers, and removes their CRDs and objects. What they have applied stays. */
@@ -14,28 +13,17 @@ export interface Flux {
 
 /** The controllers watch `namespace`, and log to the folder of the report. */
 export async function startFlux(namespace: string): Promise<Flux> {
-  const { FLUX_DIR, KUBECONFIG, RHEA_KUBE_REPORT } = process.env;
+  const { FLUX_DIR } = process.env;
   if (FLUX_DIR === undefined) throw new Error("FLUX_DIR is not set: run specs with `npm run test:kube`");
   const kubectl = (...args: readonly string[]) => mustRun("kubectl", ["--namespace", namespace, ...args]);
   const crds = `--filename=${join(FLUX_DIR, "crds")}`;
   await kubectl("apply", "--server-side", crds);
   await kubectl("wait", "--for=condition=Established", crds);
   const folder = mkdtempSync(join(tmpdir(), "rhea-flux-"));
-  const start = (name: string, ...flags: readonly string[]) => {
-    const log = openSync(join(RHEA_KUBE_REPORT ?? folder, `${name}.log`), "w");
-    const common = ["--metrics-addr=0", "--health-addr=0", "--watch-all-namespaces=false", "--requeue-dependency=5s"];
-    const child = spawn(join(FLUX_DIR, "bin", name), [...common, ...flags], {
-      env: { KUBECONFIG, HOME: folder, TMPDIR: folder, RUNTIME_NAMESPACE: namespace },
-      stdio: ["ignore", log, log],
-    });
-    closeSync(log);
-    const closed = once(child, "close");
-    process.once("exit", () => child.kill("SIGKILL"));
-    return async () => {
-      child.kill("SIGKILL");
-      await closed;
-    };
-  };
+  const common = ["--metrics-addr=0", "--health-addr=0", "--watch-all-namespaces=false", "--requeue-dependency=5s"];
+  const env = { HOME: folder, TMPDIR: folder, RUNTIME_NAMESPACE: namespace };
+  const start = (name: string, ...flags: readonly string[]) =>
+    startController(join(FLUX_DIR, "bin", name), [...common, ...flags], env);
   const address = `127.0.0.1:${await freePort()}`;
   const stops = [
     start(

@@ -37,7 +37,9 @@ export {
   useSecondOperator,
 } from "./operator.js";
 export { brokenImage, image, previousChart, previousImage } from "./images.js";
-export { enforcePlatformAdmission, FIRST_UID, requireLabel, SIDECAR } from "./admission.js";
+export { enforcePlatformAdmission, FIRST_UID, limitCertificates, requireLabel, SIDECAR } from "./admission.js";
+export { startCertManager, type CertManager } from "./cert-manager.js";
+export { certificateIn, endOverlap, secretTexts, untilServed } from "./certificates.js";
 export { startFlux, type Flux } from "./flux.js";
 export { startGitServer, type GitServer } from "./git-server.js";
 export { startS3, type S3Server } from "./s3.js";

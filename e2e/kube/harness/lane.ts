@@ -38,6 +38,8 @@ export interface LaneOptions {
 }
 
 export interface PodOptions {
+  /** Default: the image under test. */
+  readonly image?: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Secrets to mount: name of the Secret to path. */
   readonly secrets?: Readonly<Record<string, string>>;
@@ -161,7 +163,7 @@ export class Lane {
         containers: [
           {
             name: "main",
-            image: image(),
+            image: options.image ?? image(),
             imagePullPolicy: "IfNotPresent",
             command,
             env: Object.entries(options.env ?? {}).map(([key, value]) => ({ name: key, value })),

@@ -1,0 +1,162 @@
+/** Clusters whose certificates come from cert-manager's real controllers, with no CA key in their namespace. */
+import assert from "node:assert/strict";
+import { X509Certificate, createPrivateKey } from "node:crypto";
+import { request } from "node:https";
+import { text } from "node:stream/consumers";
+import type { KeyPair } from "@rhea/operator";
+import { companyCa } from "../../harness/company-pki.js";
+import { responseTo } from "../../harness/probes.js";
+import {
+  certificateIn,
+  conditionOf,
+  crashOperator,
+  endOverlap,
+  limitCertificates,
+  needsNodes,
+  note,
+  secretTexts,
+  startCertManager,
+  startLoad,
+  until,
+  untilServed,
+  useLane,
+  type CertManager,
+  type Load,
+} from "../harness/index.js";
+
+/** A third of it must cover the kubelet's refresh of a Secret. */
+const SHORT_SECONDS = 330;
+const ONE = { replicas: 1, storage: { size: "1Gi" } };
+
+describe("certificates from cert-manager", function () {
+  this.timeout(600_000);
+  const home = useLane();
+  const lane = useLane({ operator: true });
+  const [demo, old] = [lane.rheaCluster("demo"), lane.rheaCluster("old")];
+  const root = companyCa("root");
+  const [first, second] = [companyCa("first", root), companyCa("second", root)];
+  let manager: CertManager | undefined;
+  const loads: Load[] = [];
+  let pods: unknown[];
+
+  const tlsFrom = (name: string) => ({ issuerRef: { name, kind: "ClusterIssuer" } });
+  const apply = (issuer: string, replicas = 3) =>
+    demo.apply({
+      tls: tlsFrom(issuer),
+      pd: ONE,
+      stores: { ...ONE, replicas },
+      gateway: { replicas: 1 },
+      users: [{ name: "billing", grants: [{ prefix: "billing/", access: "write" }] }],
+    });
+  const applyOld = (tls: object) => old.apply({ tls, pd: ONE, stores: ONE, regions: { replicas: 1 } });
+  const uids = async () => (await lane.list("Pod")).map(({ metadata }) => metadata.uid);
+
+  async function overGateway(): Promise<string> {
+    const { "ca.crt": ca, "tls.crt": cert, "tls.key": key } = await secretTexts(lane, "demo-user-billing");
+    const url = `https://demo-gateway.${lane.namespace}.svc/v1/kv/billing/a`;
+    const response = await responseTo(request(url, { ca, cert, key, method: "PUT", agent: false }), "1");
+    return `${response.statusCode} ${await text(response)}`;
+  }
+  const untilGatewayServes = () =>
+    until("the gateway serves", async () => (await overGateway().catch(String)).startsWith("20"), 150_000);
+
+  async function assertNoCaKey(): Promise<void> {
+    const entries = [];
+    for (const { metadata } of await lane.list("Secret"))
+      entries.push(...Object.values(await secretTexts(lane, metadata.name)));
+    const keys = entries.filter((each) => each.includes("PRIVATE KEY")).map((each) => createPrivateKey(each));
+    const blocks = entries.join("").match(/-----BEGIN CERT[^]*?END CERTIFICATE-----/g) ?? [];
+    const cas = blocks.map((block) => new X509Certificate(block)).filter(({ ca }) => ca);
+    assert.ok(keys.length > 0 && cas.length > 0);
+    for (const ca of cas) assert.ok(!keys.some((key) => ca.checkPrivateKey(key)), `the key of ${ca.subject} is here`);
+  }
+
+  async function untilStalled(cause: RegExp): Promise<void> {
+    const stalled = conditionOf(await demo.untilSays("Stalled", cause, 150_000), "Stalled");
+    assert.equal(stalled?.status, "True");
+    assert.deepEqual(await demo.pods("store"), []);
+  }
+
+  before(function () {
+    needsNodes(this);
+  });
+  after(async () => {
+    await manager?.close();
+  });
+
+  it("is Stalled without cert-manager", async () => {
+    await apply("first");
+    await applyOld({});
+    await untilStalled(/cert-manager is not installed/);
+  });
+
+  it("is Stalled while a request is not approved, and when it is denied", async () => {
+    manager = await startCertManager(home);
+    await untilStalled(/CertificateRequest demo-pd-0-tls .*it is not approved/);
+    const conditions = [{ type: "Denied", status: "True", reason: "Policy", message: "no policy allows this URI" }];
+    const patch = ["--subresource=status", "--type=merge", `--patch=${JSON.stringify({ status: { conditions } })}`];
+    await lane.kubectl(["patch", "certificaterequest", "demo-pd-0-tls", ...patch]);
+    await demo.untilSays("Blocked", /it was denied: no policy allows this URI/, 30_000);
+  });
+
+  it("is Stalled while the issuer is missing, and then starts", async () => {
+    await manager?.approveAll();
+    await untilStalled(/"ClusterIssuer" not found/);
+    await manager?.addIssuer("first", first, root);
+    await demo.untilReady(240_000);
+    await untilGatewayServes();
+    loads.push(await startLoad(await demo.connect(), { writers: 2, pauseMs: 50 }));
+    assert.equal(await lane.kubectl(["get", "certificaterequests", "-o", "name"]), "");
+  });
+
+  it("scales", async () => {
+    await apply("first", 4);
+    await demo.until("four stores", ({ status }) => status?.stores?.filter(({ ready }) => ready).length === 4, 120_000);
+    await apply("first");
+    await demo.until("three stores", ({ status }) => status?.stores?.length === 3, 120_000);
+    await demo.untilReady(120_000);
+    await until("three store pods", async () => (await demo.pods("store")).length === 3, 60_000);
+    pods = await uids();
+  });
+
+  it("renews short certificates, while an existing cluster moves to the issuer", async () => {
+    loads.push(await startLoad(await old.connect(), { writers: 1, pauseMs: 100 }));
+    await limitCertificates(lane, SHORT_SECONDS);
+    await applyOld({ ...tlsFrom("first"), keyAlgorithm: "RSA" });
+    await lane.patch("RheaCluster", "demo", { metadata: { annotations: { "rheakv.io/rotate-certificates": "1" } } });
+    const endOf = (leaf: X509Certificate) => Date.parse(leaf.validTo);
+    await untilServed(lane, "demo", "a short certificate", (leaf) => endOf(leaf) <= Date.now() + SHORT_SECONDS * 1_000);
+    const firstEndMs = endOf(await certificateIn(lane, "demo-store-0-tls"));
+    await untilServed(
+      lane,
+      "old",
+      "an RSA key",
+      (leaf) => leaf.issuer === "CN=first" && leaf.publicKey.asymmetricKeyType === "rsa",
+    );
+    await untilServed(lane, "demo", "a renewed certificate", (leaf) => endOf(leaf) > firstEndMs + 60_000);
+    await assertNoCaKey();
+  });
+
+  it("changes its issuer through a crash of the operator, and retires the earlier CA", async () => {
+    await manager?.addIssuer("second", second, root);
+    await apply("second");
+    const trusts = async (ca: KeyPair) => (await secretTexts(lane, "demo-client"))["ca.crt"]?.includes(ca.certPem);
+    await until("the new CA is distributed", () => trusts(second), 60_000);
+    await crashOperator();
+    await untilServed(lane, "demo", "the new issuer's certificate", ({ issuer }) => issuer === "CN=second");
+    await endOverlap(lane, "demo");
+    await until("the earlier CA is dropped", async () => !(await trusts(first)), 60_000);
+    await untilGatewayServes();
+    await demo.untilReady(60_000);
+  });
+
+  it("has failed no call and restarted no pod", async () => {
+    for (const each of loads) {
+      const { ok, failed, errors, maxPauseMs } = await each.stop();
+      note("load", `${ok} operations, ${failed} failed, longest pause ${maxPauseMs} ms`);
+      assert.equal(failed, 0, JSON.stringify(errors));
+    }
+    assert.deepEqual(await uids(), pods);
+    for (const cluster of [demo, old]) assert.equal((await cluster.rheactl(["put", "a", "1"])).code, 0);
+  });
+});

@@ -94,4 +94,11 @@ describe("requireAdmissible", () => {
     );
     assert.equal(admit({ incarnation: 2, address: "s2:1" }), "ALREADY_EXISTS");
   });
+
+  it("lets a known store, but no new one, take the address of a store that is not connected", () => {
+    const disconnect = (cluster: Cluster) => cluster.stores.setConnected(2, false);
+    assert.equal(admit({ incarnation: 2, address: "s2:1" }, disconnect), "admitted");
+    assert.equal(admit({ incarnation: 2, address: "s2:1", uuid: "other" }, disconnect), "STALE_IDENTITY");
+    assert.equal(admit({ storeId: 9, uuid: "u9", name: "s9", address: "s2:1" }, disconnect), "ALREADY_EXISTS");
+  });
 });

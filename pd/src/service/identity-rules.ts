@@ -8,7 +8,8 @@ import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } fro
  * - STALE_IDENTITY: a tombstone, another uuid, an older incarnation, a copy of the disk, or a log whose end (`logEnd`,
  *   0 if not sent) is before a position that an earlier process had made durable.
  * - DISK_LOST: a new id with the name of a store that is not down.
- * - ALREADY_EXISTS: the address of another live store.
+ * - ALREADY_EXISTS: the address of a connected store or, for a new id, of any store that is not down. Known stores can
+ *   therefore exchange addresses, as containers do when their host restarts.
  */
 export function requireAdmissible(identity: StoreIdentity, view: ClusterView, nowMs: number, logEnd = 0): void {
   const { storeId, name } = identity;
@@ -26,7 +27,7 @@ export function requireAdmissible(identity: StoreIdentity, view: ClusterView, no
           `report the loss of store ${other.storeId} or choose another name`,
       );
     }
-    requireOtherAddress(identity, other);
+    if (known === undefined || other.isConnected) requireOtherAddress(identity, other);
   }
 }
 

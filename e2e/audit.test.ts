@@ -86,6 +86,8 @@ describe("the audit log of a cluster", function () {
     const set = () => ada.execute({ name: "set", version: 1, keys: ["ada/d", "ada/x"], args: SECRET });
     await set();
     await assert.rejects(set(), new RegExp(SECRET));
+    await ada.invoke({ name: "refresh", key: "ada/d", args: SECRET });
+    await assert.rejects(ada.invoke({ name: "refresh", key: "root/d" }), { code: "PERMISSION_DENIED" });
     await ada.deleteRange("ada/a", "ada/c");
     await expectLines(
       ({ user }) => user === "ada",
@@ -96,6 +98,8 @@ describe("the audit log of a cluster", function () {
         "transaction ada/y condition_failed",
         "execute ada/d ada/x ok",
         "execute ada/d ada/x failed",
+        "invoke ada/d ok",
+        "invoke root/d denied",
         "delete_range ada/a..ada/c ok",
       ],
     );

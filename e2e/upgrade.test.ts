@@ -24,8 +24,9 @@ import { startCounters } from "./consistency/counters.js";
 import { MIXED_BOUNDARIES, startMixedClients } from "./consistency/mixed-clients.js";
 import { untilHealthy } from "./smoke/fixture.js";
 
+const INVOCATION = { name: "refresh", key: "z/8" };
 /** The last release of the feature level before. */
-const PREVIOUS_RELEASE = "b3dffb25";
+const PREVIOUS_RELEASE = "e3aaf4e4";
 const COUNTERS = 30;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
@@ -187,7 +188,7 @@ describe("an upgrade from the feature level before", function () {
     await kv.getSequence("z/used", 5);
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
     const watch = await kv.watch({ key: "z/7" });
-    await assert.rejects(kv.put("z/8", "", { keepTtl: true }), { code: "VERSION_UNSUPPORTED", message: /level 11/ });
+    await assert.rejects(kv.invoke(INVOCATION, { timeoutMs: 1_000 }), /VERSION_UNSUPPORTED|upgrade/);
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
@@ -201,8 +202,7 @@ describe("an upgrade from the feature level before", function () {
     await mixed.useSnapshots();
     await useOldRow(kv);
     await updateBesideRenewal(kv);
-    await kv.put("a/session", "kept", { keepTtl: true });
-    assert(Number.isFinite(await previous.ttl("a/session")));
+    await kv.invoke(INVOCATION);
     await mixed.untilProgress();
     await kv.put("z/7", "new", { ttlMs: 1_000 });
     for (let i = 1; i < COUNTERS; i += 7) await split(counters.keyOf(i));

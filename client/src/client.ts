@@ -10,6 +10,7 @@ import { createCacheCalls } from "./cache/running-cache.js";
 import { createAtomicCalls, type AtomicCalls } from "./calls/atomic.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
+import { createInvokeCalls, type InvokeCalls } from "./calls/invoke.js";
 import type { CallContext } from "./calls/call-context.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
 import { createRaiseCalls, type RaiseCalls } from "./calls/raise.js";
@@ -73,6 +74,7 @@ export interface RheaClient
     LockCalls,
     RenewCalls,
     ExecuteCalls,
+    InvokeCalls,
     WatchCalls,
     CacheCalls,
     TimestampCalls {
@@ -157,6 +159,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...createAtomicCalls(ctx),
     ...createTransactionCalls(ctx, env.rng),
     ...createExecuteCalls(ctx),
+    ...createInvokeCalls(ctx),
     ...createBatchCalls(singleKey),
     ...createWatchCalls(ctx, retrying),
     ...createCacheCalls(ctx, retrying, env.warn),

@@ -45,6 +45,7 @@ export type { TransactionCalls } from "./transactions/transaction-calls.js";
 export { TRANSACTION_LIMITS } from "@rhea/proto";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
 export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";
+export type { HandlerCall, InvokeCalls } from "./calls/invoke.js";
 export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";
 export type { DetachedLock, DetachedLockCalls } from "./locks/detached-lock.js";
 export type { LockCalls } from "./locks/lock-calls.js";

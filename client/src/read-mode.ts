@@ -16,6 +16,7 @@ export type ReadFrom = "leader" | "nearest" | "any";
 export interface ReadModeOptions {
   /**
    * Default true: linearizable. False: any live replica answers at once, also without a quorum, with no bound on age.
+   * An embedded node prefers its own.
    */
   readonly readOnlySafe?: boolean | undefined;
   /** Default: the client's. If that replica lags, is unresponsive or rejects it, the read goes to the leader. */
@@ -34,7 +35,8 @@ export interface ReadMode {
   readonly maxStalenessMs: number | undefined;
   /** For the sender, as in `Operation`. */
   readonly isStale: boolean;
-  readonly prefers: Exclude<ReadFrom, "leader"> | undefined;
+  /** `localOrAny`: the client's `any`, which gives way to a local replica. A call's own does not. */
+  readonly prefers: Exclude<ReadFrom, "leader"> | "localOrAny" | undefined;
 }
 
 const MAX_STALENESS_MS = 86_400_000;
@@ -60,8 +62,10 @@ export function readModeOf(options: ReadModeOptions | undefined, fallback: ReadF
   const { readOnlySafe, readFrom, maxStalenessMs } = options;
   const mode = LINEARIZABLE[readFrom === undefined ? fallback : checkReadFrom(readFrom)];
   if (maxStalenessMs === undefined) {
+    if (readOnlySafe !== false) return mode;
+    const prefers = readFrom === undefined && fallback === "any" ? "localOrAny" : mode.prefers;
     // A read that needs no leader goes to it only if the call itself says so.
-    return readOnlySafe === false ? { ...mode, stale: true, isStale: readFrom !== "leader" } : mode;
+    return { ...mode, stale: true, isStale: readFrom !== "leader", prefers };
   }
   if (readOnlySafe === false) {
     const why = "the first bounds the age of the answer, the second does not: give one of them";

@@ -54,6 +54,7 @@ export function withPadding(client: RheaClient, bytes: number): MixClient {
         options,
       ),
     execute: () => Promise.reject(new Error("the values that a procedure writes cannot be padded")),
+    invoke: (call) => client.invoke(call),
     containsKey: (key, options) => client.containsKey(key, options),
     ttl: (key, options) => client.ttl(key, options),
     delete: (key) => client.delete(key),

@@ -672,6 +672,7 @@ export declare const CommandKind: {
   readonly CMD_EXECUTE: 16;
   readonly CMD_COMPARE_AND_WRITE_ALL: 17;
   readonly CMD_TRANSACTION: 18;
+  readonly CMD_INVOKE: 20;
   readonly CMD_SPLIT: 32;
   readonly CMD_MERGE_PREPARE: 33;
   readonly CMD_MERGE_COMMIT: 34;
@@ -945,6 +946,7 @@ export interface Command {
   crossRegion: boolean;
   withRevisions: boolean;
   txn: TxnStep | null;
+  handler: string;
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -969,6 +971,7 @@ export interface CommandInit {
   readonly crossRegion?: boolean | undefined;
   readonly withRevisions?: boolean | undefined;
   readonly txn?: TxnStepInit | null | undefined;
+  readonly handler?: string | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
 export interface ProcedureName {
@@ -2290,6 +2293,7 @@ export interface StoreStats {
   keptSize: number;
   pressure: StorePressure | null;
   keyspaces: KeyspaceUsage[];
+  avoidsLeaders: boolean;
 }
 export interface StoreStatsInit {
   readonly storeId?: number | undefined;
@@ -2323,6 +2327,7 @@ export interface StoreStatsInit {
   readonly keptSize?: number | undefined;
   readonly pressure?: StorePressureInit | null | undefined;
   readonly keyspaces?: readonly KeyspaceUsageInit[] | undefined;
+  readonly avoidsLeaders?: boolean | undefined;
 }
 export declare const StoreStats: MessageCodec<StoreStats, StoreStatsInit>;
 export interface StoreLatency {
@@ -2330,12 +2335,14 @@ export interface StoreLatency {
   loopLagMs: number;
   roundTripMs: number;
   cpuPercent: number;
+  pauseMs: number;
 }
 export interface StoreLatencyInit {
   readonly syncMs?: number | undefined;
   readonly loopLagMs?: number | undefined;
   readonly roundTripMs?: number | undefined;
   readonly cpuPercent?: number | undefined;
+  readonly pauseMs?: number | undefined;
 }
 export declare const StoreLatency: MessageCodec<StoreLatency, StoreLatencyInit>;
 export interface StorePingRequest {}
@@ -2343,9 +2350,11 @@ export interface StorePingRequestInit {}
 export declare const StorePingRequest: MessageCodec<StorePingRequest, StorePingRequestInit>;
 export interface StorePingResponse {
   loopLagMs: number;
+  avoidsLeaders: boolean;
 }
 export interface StorePingResponseInit {
   readonly loopLagMs?: number | undefined;
+  readonly avoidsLeaders?: boolean | undefined;
 }
 export declare const StorePingResponse: MessageCodec<StorePingResponse, StorePingResponseInit>;
 export interface StorePressure {

@@ -1198,7 +1198,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_INVOKE":20,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -1625,6 +1625,7 @@ function readCommand(r) {
   let $txn = null;
   let $withRevisions = false;
   let $ifRevision = null;
+  let $handler = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1650,12 +1651,13 @@ function readCommand(r) {
       case 162: { const end = r.enter(); $txn = readTxnStep(r); r.leave(end); break; }
       case 192: $withRevisions = r.bool(); break;
       case 200: $ifRevision = r.uint64(); break;
+      case 210: $handler = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1678,6 +1680,7 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($txn != null) writeTxnStep($txn, w.uint32(162).fork()).ldelim();
   if ($withRevisions != null && $withRevisions !== false) w.uint32(192).bool($withRevisions);
   if ($ifRevision != null) w.uint32(200).uint64($ifRevision);
+  if ($handler != null && $handler !== "") w.uint32(210).string($handler);
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
@@ -4194,6 +4197,7 @@ function readStoreStats(r) {
   let $keptSize = 0;
   let $pressure = null;
   let $keyspaces = [];
+  let $avoidsLeaders = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4228,12 +4232,13 @@ function readStoreStats(r) {
       case 232: $keptSize = r.uint64(); break;
       case 242: { const end = r.enter(); $pressure = readStorePressure(r); r.leave(end); break; }
       case 250: { const end = r.enter(); $keyspaces.push(readKeyspaceUsage(r)); r.leave(end); break; }
+      case 256: $avoidsLeaders = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces };
+  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces, avoidsLeaders: $avoidsLeaders };
 }
-function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces }, w = new Writer()) {
+function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces, avoidsLeaders: $avoidsLeaders }, w = new Writer()) {
   if ($storeId != null && $storeId !== 0) w.uint32(8).uint64($storeId);
   if ($capacity != null && $capacity !== 0) w.uint32(16).uint64($capacity);
   if ($available != null && $available !== 0) w.uint32(24).uint64($available);
@@ -4265,6 +4270,7 @@ function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $a
   if ($keptSize != null && $keptSize !== 0) w.uint32(232).uint64($keptSize);
   if ($pressure != null) writeStorePressure($pressure, w.uint32(242).fork()).ldelim();
   if ($keyspaces != null) for (let i = 0; i < $keyspaces.length; i++) writeKeyspaceUsage($keyspaces[i], w.uint32(250).fork()).ldelim();
+  if ($avoidsLeaders != null && $avoidsLeaders !== false) w.uint32(256).bool($avoidsLeaders);
   return w;
 }
 export const StoreStats = { encode: writeStoreStats, decode: (bytes) => readStoreStats(readerOf(bytes)) };
@@ -4274,6 +4280,7 @@ function readStoreLatency(r) {
   let $loopLagMs = 0;
   let $roundTripMs = 0;
   let $cpuPercent = 0;
+  let $pauseMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4281,16 +4288,18 @@ function readStoreLatency(r) {
       case 16: $loopLagMs = r.uint32(); break;
       case 24: $roundTripMs = r.uint32(); break;
       case 32: $cpuPercent = r.uint32(); break;
+      case 40: $pauseMs = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { syncMs: $syncMs, loopLagMs: $loopLagMs, roundTripMs: $roundTripMs, cpuPercent: $cpuPercent };
+  return { syncMs: $syncMs, loopLagMs: $loopLagMs, roundTripMs: $roundTripMs, cpuPercent: $cpuPercent, pauseMs: $pauseMs };
 }
-function writeStoreLatency({ syncMs: $syncMs, loopLagMs: $loopLagMs, roundTripMs: $roundTripMs, cpuPercent: $cpuPercent }, w = new Writer()) {
+function writeStoreLatency({ syncMs: $syncMs, loopLagMs: $loopLagMs, roundTripMs: $roundTripMs, cpuPercent: $cpuPercent, pauseMs: $pauseMs }, w = new Writer()) {
   if ($syncMs != null && $syncMs !== 0) w.uint32(8).uint32($syncMs);
   if ($loopLagMs != null && $loopLagMs !== 0) w.uint32(16).uint32($loopLagMs);
   if ($roundTripMs != null && $roundTripMs !== 0) w.uint32(24).uint32($roundTripMs);
   if ($cpuPercent != null && $cpuPercent !== 0) w.uint32(32).uint32($cpuPercent);
+  if ($pauseMs != null && $pauseMs !== 0) w.uint32(40).uint32($pauseMs);
   return w;
 }
 export const StoreLatency = { encode: writeStoreLatency, decode: (bytes) => readStoreLatency(readerOf(bytes)) };
@@ -4311,17 +4320,20 @@ export const StorePingRequest = { encode: writeStorePingRequest, decode: (bytes)
 
 function readStorePingResponse(r) {
   let $loopLagMs = 0;
+  let $avoidsLeaders = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $loopLagMs = r.uint32(); break;
+      case 16: $avoidsLeaders = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { loopLagMs: $loopLagMs };
+  return { loopLagMs: $loopLagMs, avoidsLeaders: $avoidsLeaders };
 }
-function writeStorePingResponse({ loopLagMs: $loopLagMs }, w = new Writer()) {
+function writeStorePingResponse({ loopLagMs: $loopLagMs, avoidsLeaders: $avoidsLeaders }, w = new Writer()) {
   if ($loopLagMs != null && $loopLagMs !== 0) w.uint32(8).uint32($loopLagMs);
+  if ($avoidsLeaders != null && $avoidsLeaders !== false) w.uint32(16).bool($avoidsLeaders);
   return w;
 }
 export const StorePingResponse = { encode: writeStorePingResponse, decode: (bytes) => readStorePingResponse(readerOf(bytes)) };

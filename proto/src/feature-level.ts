@@ -9,7 +9,7 @@
  * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all
  * stores and PD members (docs/internals/formats.md, Feature level).
  */
-export const FEATURE_LEVEL = 11;
+export const FEATURE_LEVEL = 12;
 
 /** The first version. */
 export const BASE_LEVEL = 1;
@@ -104,6 +104,8 @@ export const EXPIRY_INDEX_LEVEL = 10;
 export const RANGE_TOMBSTONES_LEVEL = 10;
 /** From this level on regions can be fenced, and a cluster can be a standby. */
 export const STANDBY_LEVEL = 11;
+/** From this level on clients can invoke the handlers of embedded nodes. */
+export const HANDLERS_LEVEL = 12;
 
 /** The message for a feature that the cluster cannot use yet. Pass the cluster's `activeLevel` if it is known. */
 export function needsLevel(feature: string, level: number, activeLevel?: number): string {

@@ -42,6 +42,7 @@ export {
   KEY_CHECK_LEVEL,
   LATENCY_PING_LEVEL,
   LEARNERS_LEVEL,
+  HANDLERS_LEVEL,
   LOCKS_LEVEL,
   LOCK_INSPECTION_LEVEL,
   MANUAL_ALARM_LEVEL,
@@ -128,3 +129,4 @@ export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";
 export { isLowOnSpace } from "./disk-space.js";
+export { handlerNameProblem, invocationProblem } from "./handler-call.js";

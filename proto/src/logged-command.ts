@@ -5,7 +5,14 @@
  * therefore skipped, as a build of that level would skip them.
  */
 import { Command } from "../gen/rhea.js";
-import { LOCKS_LEVEL, PROCEDURES_LEVEL, RENEW_LEVEL, TRANSACTIONS_LEVEL, VERSIONS_LEVEL } from "./feature-level.js";
+import {
+  HANDLERS_LEVEL,
+  LOCKS_LEVEL,
+  PROCEDURES_LEVEL,
+  RENEW_LEVEL,
+  TRANSACTIONS_LEVEL,
+  VERSIONS_LEVEL,
+} from "./feature-level.js";
 import { Reader } from "./wire.js";
 
 /**
@@ -18,6 +25,7 @@ const KNOWN_FIELDS = [
   { below: TRANSACTIONS_LEVEL, command: 18, inner: 5 },
   { below: VERSIONS_LEVEL, command: 20, inner: 6 },
   { below: RENEW_LEVEL, command: 20, inner: Infinity },
+  { below: HANDLERS_LEVEL, command: 25, inner: Infinity },
 ] as const;
 type KnownFields = (typeof KNOWN_FIELDS)[number];
 /** `Command.txn`, which has more fields at `TRANSACTIONS_LEVEL` than the other messages. */

@@ -3,10 +3,13 @@
  * for its metadata; the simulator runs it on a virtual environment. Node's implementations (classic-level) are
  * `@rhea/store/env-node`.
  */
-export { EMBEDDED_LEVEL } from "@rhea/proto";
+export { EMBEDDED_LEVEL, handlerNameProblem } from "@rhea/proto";
 export { openStoreEngine } from "./engine/open-engine.js";
 export type {
   InitialRegion,
+  Invocation,
+  InvocationListener,
+  MissedRange,
   Procedure,
   RegionHandle,
   StoreEngine,
@@ -19,8 +22,12 @@ export type { KvEngine } from "./kv/engine.js";
 export { compileProcedures } from "./procedures/compile.js";
 export { STORE_CONFIG, type StoreConfig } from "./process/config.js";
 export type { FakePd } from "./process/fake-pd.js";
+export { identityIn } from "./process/recorded-identity.js";
 export { startStore, type RunningStore } from "./process/start-store.js";
 export { superviseStore } from "./process/supervise.js";
 export { auditedNet } from "./audit/audited-net.js";
 export { differences } from "./region/verify/digest.js";
 export { digestRegion } from "./region/verify/digest-region.js";
+export { leaderlessRegions, readiness, type HealthCheck } from "./status/health.js";
+export { watchLoopLag } from "./status/loop-lag.js";
+export { createStoreMetrics, type HandlerOutcome } from "./status/metrics.js";

@@ -59,6 +59,14 @@ const PROCEDURE_CALL = shape(
     { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the second argument" },
   ],
 );
+const HANDLER_CALL = shape(
+  { name: [unchecked, "handler"], key, args: [bytes, "arg argv arguments params input value"] },
+  [
+    { names: "keys regionId", advice: "pass one key, which selects the region" },
+    { names: "version", advice: "handlers have no versions; call a procedure with execute" },
+    { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the second argument" },
+  ],
+);
 
 const MAX_TTL: Check = (ms, path) => {
   if (typeof ms !== "number" || !Number.isInteger(ms) || ms < 1 || ms > LIMITS.ttlMs)
@@ -185,6 +193,7 @@ export const DATA_CALLS = {
   // The operations may come from a generator, which can be read only once, so `batch` checks them itself.
   batch: asyncCall({ operations: iterable, options: options.BATCH }),
   execute: asyncCall({ call: PROCEDURE_CALL, options: options.EXECUTE }),
+  invoke: asyncCall({ call: HANDLER_CALL, options: options.INVOKE }),
   watch: asyncCall({ options: options.WATCH }),
   cache: asyncCall({ options: options.CACHE }),
   lock: syncCall({ target: key, options: options.LOCK }),

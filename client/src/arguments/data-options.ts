@@ -158,6 +158,7 @@ export const RESET_SEQUENCE = shape(CALL_FIELDS, [
 ]);
 export const NO_PROCEDURE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "a call of a procedure takes no TTL" };
 export const EXECUTE = shape(CALL_FIELDS, [DRY_RUN, NO_PROCEDURE_TTL, ...CONDITIONS]);
+export const INVOKE = shape(CALL_FIELDS, [DRY_RUN, ...CONDITIONS]);
 const AS_CHECKS = CONDITIONS.map((condition) => ({ ...condition, advice: "add a check to the transaction" }));
 export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs, keepTtl: boolean }, [
   ...WRITES,

@@ -92,6 +92,7 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
     lock: body.lock,
     ifRevision: body.ifRevision,
     procedure: body.procedure,
+    handler: body.handler,
     value: body.value,
     expect: body.expect,
     endKey: body.endKey,

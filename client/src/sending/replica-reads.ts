@@ -46,9 +46,21 @@ export class ReplicaReads {
       if (now >= connection.suspectUntilMs && !connection.hasPendingPing && !isHanging(operation, connection, now))
         healthy.push(connection);
     }
-    return operation.prefers === "any"
-      ? healthy[this.#roundRobin++ % healthy.length]
-      : this.#nearest(healthy, route, now);
+    return operation.prefers === "nearest"
+      ? this.#nearest(healthy, route, now)
+      : healthy[this.#roundRobin++ % healthy.length];
+  }
+
+  /** The replica on the store in this process, for a read that any replica may answer at once. */
+  chooseLocal(operation: Operation, route: Route, storeId: number, now: number): StoreConnection | undefined {
+    if (!operation.isStale || operation.prefers === "any") return undefined;
+    if (!route.replicas.some((replica) => replica.storeId === storeId)) return undefined;
+    const connection = untried(operation, storeId, this.#stores);
+    if (connection === undefined || now < connection.suspectUntilMs) return undefined;
+    if (now < (this.#skippedUntil.get(route)?.get(storeId) ?? now)) return undefined;
+    // The caller shares the store's CPU and network, so another replica can only avoid its disk.
+    const hasSlowDisk = now < connection.slowUntilMs && connection.slowCause.startsWith("disk");
+    return hasSlowDisk || isHanging(operation, connection, now) ? undefined : connection;
   }
 
   /** Records that a replica did not serve a read. */

@@ -354,7 +354,9 @@ export class Sender {
 
   #choose(operation: Operation, route: Route, now: number): StoreConnection | undefined {
     if (operation.target !== undefined) return this.#pool.get(operation.target.storeId);
-    const preferred = operation.prefers === undefined ? undefined : this.#replicas.choose(operation, route, now);
+    const { localStoreId } = this.#env;
+    const local = localStoreId && this.#replicas.chooseLocal(operation, route, localStoreId(), now);
+    const preferred = local ?? (operation.prefers && this.#replicas.choose(operation, route, now));
     operation.isFollowerRead = preferred !== undefined && preferred.storeId !== this.#router.leaderOf(route.regionId);
     const first = operation.isStale ? this.#roundRobin++ : operation.attempts + operation.backoffs;
     const chosen = preferred ?? chooseStore(operation, route, this.#stores, first, now);

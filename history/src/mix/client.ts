@@ -42,6 +42,7 @@ export interface MixClient extends RegisterCalls {
   putAll(entries: readonly { readonly key: string; readonly value: string }[], options: WriteOptions): Promise<void>;
   compareAndPutAll(entries: readonly Comparison[], options: WriteOptions): Promise<boolean>;
   execute(call: { name: string; version: number; keys: readonly string[]; args: string }): Promise<string | undefined>;
+  invoke(call: { name: string; key: string; args: string }): Promise<void>;
   deleteAll(keys: readonly string[]): Promise<void>;
   deleteRange(start: string, end: string): Promise<void>;
   getSequence(key: string, step: number): Promise<{ readonly start: number }>;

@@ -108,6 +108,11 @@ export const VALUE_COMMANDS = {
     const call = { name: "swap", version: 1, keys: [key], args: JSON.stringify(op) };
     return { ops: [op], run: async (client) => [(await client.execute(call)) ?? null] };
   },
+  // An invocation changes no key, so the check sees only the read that follows it.
+  invoke({ key, fresh }) {
+    const [call, read] = [{ name: "mix", key, args: fresh() }, callOf({ kind: "get", key })];
+    return { ops: read.ops, run: (client) => client.invoke(call).then(() => read.run(client)) };
+  },
   compareAndPut: (args) => callOf(comparison(args, args.key)),
   delete: ({ key }) => callOf({ kind: "delete", key }),
   putAll({ keys, fresh, ttlMs }) {

@@ -27,6 +27,7 @@ const WEIGHTS: Readonly<Record<Command, number>> = {
   getAndPut: 2,
   merge: 3,
   execute: 2,
+  invoke: 1,
   compareAndPut: 4,
   delete: 1,
   putAll: 1,
@@ -43,7 +44,7 @@ const WEIGHTS: Readonly<Record<Command, number>> = {
 /** The client's calls that a mix makes. `lock` stands for renewing and releasing too. */
 export const MIX_COMMANDS = Object.keys(WEIGHTS) as readonly Command[];
 const WEIGHTED = MIX_COMMANDS.flatMap((command) => Array.from({ length: WEIGHTS[command] }, () => command));
-const WEIGHTED_WITHOUT_EXECUTE = WEIGHTED.filter((command) => command !== "execute");
+const WEIGHTED_WITHOUT_CODE = WEIGHTED.filter((command) => command !== "execute" && command !== "invoke");
 
 /** A value with this TTL never expires during a run. One with a shorter TTL may expire at any time. */
 const LONG_TTL_MS = 30 * 86_400_000;
@@ -59,7 +60,10 @@ interface MixOptions {
    * called first.
    */
   readonly keys: readonly string[];
-  /** Whether the stores have loaded `MIX_PROCEDURE`. Default: no, and `execute` is left out. */
+  /**
+   * Whether the stores have loaded `MIX_PROCEDURE`. Default: no, and `execute` is left out. So is `invoke`, which would
+   * reach the applications of a real cluster.
+   */
   readonly hasProcedure?: boolean;
   /** For the timestamps in counterexamples. */
   readonly clock: Clock;
@@ -123,7 +127,7 @@ export class Mix {
     const { keys, clock } = options;
     this.names = [...new Set([...keys.slice(0, 1), ...keys.slice(-1)])];
     this.#options = options;
-    this.#commands = options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_EXECUTE;
+    this.#commands = options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_CODE;
     this.#values = { history: createHistory(clock), model: registerModel, learn: (op, to) => this.#learn(op, to) };
     this.#sequences = {
       history: createHistory(clock),

@@ -49,6 +49,7 @@ export type { ClusterSettings } from "./settings.js";
 export {
   identityFromProto,
   isBusyStore,
+  avoidsLeaders,
   isEvictingLeaders,
   isStalled,
   isLiveStore,

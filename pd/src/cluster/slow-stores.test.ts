@@ -6,7 +6,7 @@ import { nextSlowStates, reportedSlowCause, type SlowState } from "./slow-stores
 type Report = Partial<StoreLatency> & { readonly stats?: StoreStatsInit; readonly isOlder?: true };
 
 function store({ stats, isOlder, ...measured }: Report, storeId = 0) {
-  const latency = { syncMs: 1, loopLagMs: 0, roundTripMs: 1, cpuPercent: 5, ...measured };
+  const latency = { syncMs: 1, loopLagMs: 0, roundTripMs: 1, cpuPercent: 5, pauseMs: 0, ...measured };
   return {
     storeId,
     isConnected: true,
@@ -28,6 +28,7 @@ function detector(): (seconds: number, ...reports: Report[]) => string {
 
 const SLOW = { syncMs: 200 };
 const LAGGING = { loopLagMs: 50, syncMs: 150, roundTripMs: 200 };
+const PAUSING = { pauseMs: 2_000, cpuPercent: 60 };
 
 describe("the decision on slow stores", () => {
   const cases: [name: string, reports: Report[], marks: string][] = [
@@ -43,9 +44,19 @@ describe("the decision on slow stores", () => {
     ["marks a disk that hangs in a snapshot", [{ syncMs: 9_000, stats: { applyingSnapCount: 1 } }, {}, {}], "disk,,"],
     ["does not take older stores for fast ones", [SLOW, { isOlder: true }, { isOlder: true }], ",,"],
     ["does not take unanswered pings for fast ones", [60, 60, 0, 0, 0].map((roundTripMs) => ({ roundTripMs })), ",,,,"],
+    ["marks recurring pauses, however busy the process is", [PAUSING, {}, {}], "cpu,,"],
+    ["marks two pausing stores of three", [PAUSING, PAUSING, {}], "cpu,cpu,"],
+    ["spares pausing stores if too few others could lead", [PAUSING, PAUSING, PAUSING, {}], ",,,"],
     ["compares the upgraded stores", [SLOW, {}, { isOlder: true }], "disk,,"],
   ];
   for (const [name, reports, marks] of cases) it(name, () => assert.equal(detector()(10, ...reports), marks));
+
+  it("gives the other stores a second to report a pause that all of them had", () => {
+    const run = detector();
+    assert.equal(run(1, PAUSING, {}), ",");
+    assert.equal(run(10, PAUSING, PAUSING), ",");
+    assert.equal(run(2, PAUSING, {}), "cpu,");
+  });
 
   it("ignores brief slowness, but not slowness with brief gaps", () => {
     const run = detector();

@@ -2,7 +2,8 @@
  * Decides which stores are slow, by comparing their probes. Pure. docs/internals/slow-stores.md has the reasons.
  *
  * A store is marked once it has been an outlier for `CONFIRM_MS` longer than it has not, and is unmarked after `holdMs`
- * without being one. The comparison is with the median store, so a delay that all stores share marks none.
+ * without being one. The comparison is with the median store, so a delay that all stores share marks none. A store
+ * that reports recurring pauses is marked sooner, because it has confirmed them itself.
  */
 import { withoutLoopLag, type StoreLatency } from "@rhea/proto";
 import type { StoreView } from "./store.js";
@@ -17,6 +18,10 @@ const BUSY = { cpuPercent: 15, bytesPerSecond: 8 << 20 } as const;
 const CONFIRM_MS = 6_000;
 /** How long a marked store must be healthy. It doubles if the store is marked again within `relapse`. */
 const HOLD_MS = { first: 60_000, max: 32 * 60_000, relapse: 10 * 60_000 } as const;
+/** Pauses count only while this share of the stores has none, and can take all the leaders. */
+const MIN_STEADY_RATIO = 1 / 3;
+/** Pauses are confirmed in 2 s. That lets all stores report a pause that they share. */
+const PAUSE_WEIGHT = 3;
 const STALE_MS = 4_000;
 const STALLED_MS = 3_000;
 
@@ -36,6 +41,7 @@ export interface SlowState {
 
 type Observed = Pick<StoreView, "storeId" | "isConnected" | "probes" | "stats" | "slowCause">;
 type Sample = StoreLatency & { readonly bytesPerSecond: number; readonly snapshots: number };
+type Median = Omit<Sample, "snapshots" | "pauseMs">;
 
 /** The store's probe results, unless they are stale. */
 export function currentLatency({ isConnected, probes }: Observed, nowMs: number): StoreLatency | undefined {
@@ -60,12 +66,16 @@ export function nextSlowStates(
   elapsedMs: number,
 ): Map<number, SlowState> {
   const samples = stores.map((store) => sampleOf(store, nowMs));
-  const median = medianOf(samples.filter((sample) => sample !== undefined));
+  const reported = samples.filter((sample) => sample !== undefined);
+  const median = medianOf(reported);
+  const doPausesCount = reported.filter(({ pauseMs }) => pauseMs === 0).length >= MIN_STEADY_RATIO * reported.length;
   const next = new Map<number, SlowState>();
   for (const [index, { storeId, slowCause }] of stores.entries()) {
     const state = states.get(storeId) ?? initialState(slowCause);
     const sample = samples[index];
-    next.set(storeId, advance(state, sample === undefined ? "" : outlierCause(sample, median, state.cause), elapsedMs));
+    if (sample === undefined) next.set(storeId, advance(state, "", elapsedMs));
+    else if (doPausesCount && sample.pauseMs > 0) next.set(storeId, advance(state, "cpu", PAUSE_WEIGHT * elapsedMs));
+    else next.set(storeId, advance(state, outlierCause(sample, median, state.cause), elapsedMs));
   }
   // If every connected store is marked, leaders have nowhere to go. While one store is confirmed as slow, those that
   // have recovered are therefore unmarked before their hold time ends.
@@ -94,7 +104,7 @@ function advance(state: SlowState, found: string, elapsedMs: number): SlowState 
 }
 
 /** Empty if the store is no outlier. `marked` is its present cause, which is kept for as long as it holds. */
-function outlierCause(own: Sample, median: Omit<Sample, "snapshots">, marked: string): string {
+function outlierCause(own: Sample, median: Median, marked: string): string {
   const syncMs = withoutLoopLag(own.syncMs, own.loopLagMs);
   // A delay that the store's own load explains does not count: moving its leaders would only make the next store slow.
   const isCpuBusy = own.cpuPercent > Math.max(BUSY.cpuPercent, median.cpuPercent);
@@ -116,15 +126,14 @@ function outlierCause(own: Sample, median: Omit<Sample, "snapshots">, marked: st
 function sampleOf(store: Observed, nowMs: number): Sample | undefined {
   const [latency, { stats }] = [currentLatency(store, nowMs), store];
   if (latency === undefined) return undefined;
-  const { syncMs, loopLagMs, roundTripMs, cpuPercent } = latency;
   const intervalMs = stats === undefined ? 0 : stats.intervalEnd - stats.intervalStart;
   const bytesPerSecond = stats && intervalMs > 0 ? (1_000 * (stats.bytesWritten + stats.bytesRead)) / intervalMs : 0;
   const snapshots = stats ? stats.sendingSnapCount + stats.receivingSnapCount + stats.applyingSnapCount : 0;
-  return { syncMs, loopLagMs, roundTripMs, cpuPercent, bytesPerSecond, snapshots };
+  return { ...latency, bytesPerSecond, snapshots };
 }
 
 /** The lower median of each value, so that one of two stores can be an outlier. */
-function medianOf(samples: readonly Sample[]): Omit<Sample, "snapshots"> {
+function medianOf(samples: readonly Sample[]): Median {
   const median = (name: keyof Sample, among = samples): number =>
     among.map((sample) => sample[name]).sort((a, b) => a - b)[(among.length - 1) >> 1] ?? 0;
   const answered = samples.filter(({ roundTripMs }) => roundTripMs > 0);

@@ -110,6 +110,11 @@ export function isEvictingLeaders(store: StoreView, nowMs: number): boolean {
   return store.lifecycle === "draining" || store.evictLeadersUntilMs > nowMs || store.stats?.drainingLeaders === true;
 }
 
+/** Whether the store has asked to lead only if no other voter can. Unlike an evicted store, it still takes replicas. */
+export function avoidsLeaders(store: StoreView | undefined): boolean {
+  return store?.stats?.avoidsLeaders === true;
+}
+
 const toHex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 
 /** The fields of an identity that are the same on the wire. */

@@ -3,6 +3,7 @@
  * again before each step. Pure.
  */
 import {
+  avoidsLeaders,
   isBusyStore,
   isEvictingLeaders,
   isLiveStore,
@@ -90,13 +91,21 @@ export function leaderRefusal(
 
 /**
  * The voters that may take the leadership now, without the present leader; those with the fewest leaders first, those
- * on busy and then slow stores last.
+ * on busy stores, stores that avoid leaders and then slow stores last.
  */
 export function leaderCandidates(region: RegionView, view: ClusterView, nowMs: number): readonly RegionPeer[] {
   const leaders = (peer: RegionPeer) => view.regions.usage(peer.storeId).leaderRegionIds.size;
   const busy = (peer: RegionPeer) => Number(isBusyStore(view.stores.get(peer.storeId)));
   const slow = (peer: RegionPeer) => Number(view.stores.get(peer.storeId)?.isAvoided);
+  const avoids = (peer: RegionPeer) => Number(avoidsLeaders(view.stores.get(peer.storeId)));
   return votersOf(region)
     .filter((peer) => peer.peerId !== region.leaderPeerId && leaderRefusal(region, peer, view, nowMs) === undefined)
-    .sort((a, b) => slow(a) - slow(b) || busy(a) - busy(b) || leaders(a) - leaders(b) || a.storeId - b.storeId);
+    .sort(
+      (a, b) =>
+        slow(a) - slow(b) ||
+        avoids(a) - avoids(b) ||
+        busy(a) - busy(b) ||
+        leaders(a) - leaders(b) ||
+        a.storeId - b.storeId,
+    );
 }

@@ -3,6 +3,7 @@
  * one less safe.
  */
 import {
+  avoidsLeaders,
   isBusyStore,
   isEvictingLeaders,
   isolationRefusal,
@@ -44,9 +45,19 @@ export function peerTargets(context: ScheduleContext): StoreView[] {
     );
 }
 
+/**
+ * Whether balancing may give the store leaders. One with recurring pauses gets none even before it is marked as slow.
+ */
+export function wantsLeaders(store: StoreView | undefined): boolean {
+  return !avoidsLeaders(store) && (store?.probes?.latency.pauseMs ?? 0) === 0;
+}
+
 /** The voters that may be given the leadership; those with the fewest leaders first. */
 export function leaderTargets(region: RegionView, { view, nowMs }: ScheduleContext): RegionPeer[] {
-  return leaderCandidates(region, view, nowMs).filter(({ storeId }) => !isBusyStore(view.stores.get(storeId)));
+  return leaderCandidates(region, view, nowMs).filter(({ storeId }) => {
+    const store = view.stores.get(storeId);
+    return !isBusyStore(store) && wantsLeaders(store);
+  });
 }
 
 /** The stores with enough free disk space; if all are filling, those close to the emptiest. */

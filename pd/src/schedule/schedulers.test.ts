@@ -14,6 +14,7 @@ import { RegionCursors } from "./region-cursors.js";
 import { checkRegion, proposeBalance } from "./schedule.js";
 import { balanceLeadersScheduler } from "./schedulers/balance-leaders.js";
 import { balanceRegionsScheduler } from "./schedulers/balance-regions.js";
+import { evictLeadersScheduler } from "./schedulers/evict-leaders.js";
 
 /** Adds a region for each list of voters; the first leads. */
 function withRegions(cluster: Cluster, voters: readonly (readonly number[])[]): Cluster {
@@ -32,6 +33,29 @@ function evenest([first, ...rest]: readonly (readonly number[])[], counts: reado
   if (first === undefined) return squares(counts);
   return Math.min(...first.map((storeId) => evenest(rest, counts.with(storeId, counts[storeId]! + 1))));
 }
+
+describe("stores that avoid leaders", () => {
+  /** Stores 1 and 2 avoid leaders. Returns the store that each proposal gives a leader to. */
+  function targets(scheduler: typeof evictLeadersScheduler, voters: number[], evicted = 0): unknown[] {
+    const cluster = sampleCluster(3);
+    for (const storeId of [1, 2]) addSampleStore(cluster, storeId, { stats: { avoidsLeaders: true } });
+    withRegions(cluster, [voters, voters, voters]).stores.setEvictLeaders(evicted, NOW + 1_000);
+    return proposeBalance(scheduler, sampleContext(cluster), 4).map(
+      ({ steps: [step] }) => step?.kind === "transferLeader" && step.storeId,
+    );
+  }
+
+  it("give their leaders away, but not to each other", () => {
+    assert.deepEqual(targets(evictLeadersScheduler, [1, 2, 3]), [3, 3, 3]);
+    assert.deepEqual(targets(evictLeadersScheduler, [1, 2]), []);
+  });
+
+  it("get leaders only from a store that must give them up", () => {
+    assert.deepEqual(targets(balanceLeadersScheduler, [3, 1, 2]), []);
+    assert.deepEqual(targets(evictLeadersScheduler, [3, 1], 3), [1, 1, 1]);
+    assert.deepEqual(targets(evictLeadersScheduler, [1, 2, 3], 3), []);
+  });
+});
 
 describe("balance-leaders", () => {
   it("hands leaders along a chain where no single transfer helps", () => {

@@ -78,6 +78,7 @@ const MISTAKES: readonly (readonly [path: string, args: readonly unknown[], advi
   ["batch", [[{ type: "compareAndPut", ...ENTRY, expect: "u" }]], "use update"],
   ["batch", [[{ type: "put", ...ENTRY, ttl: 5 }]], "use ttlMs"],
   ["execute", [{ name: "p", version: 1, keys: ["k"], arguments: "1" }], "use args"],
+  ["invoke", [{ name: "h", keys: ["k"] }], "pass one key"],
   ["watch", ["k"], "{ key, prefix"],
   ["watch", [{ key: "k" }, () => undefined], "watch(options)"],
   ["watch", [{ key: "k", prevKv: true }], "use previous"],

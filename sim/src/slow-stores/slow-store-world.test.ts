@@ -91,6 +91,25 @@ describe("a slow store", function () {
     assert.deepEqual(await cluster.reported(), []);
   });
 
+  it("is one that keeps pausing for longer than the election timeout, unless all stores do", async () => {
+    const cluster = await SlowCluster.start(SEED);
+    const victim = cluster.store(0);
+    const pauseThrice = async (stores: readonly (typeof victim)[]) => {
+      for (let i = 0; i < 3; i++) {
+        for (const store of stores) store.pause(2_000);
+        await cluster.run(10_000);
+      }
+    };
+    await pauseThrice([victim]);
+    const terms = cluster.terms();
+    await pauseThrice([victim]);
+    assert.deepEqual([await cluster.reported(), leadersOn(victim), cluster.terms()], [["s1 cpu"], 0, terms]);
+    await cluster.run(130_000);
+    assert.ok(leadersOn(victim) > 0);
+    await pauseThrice([victim, cluster.store(1), cluster.store(2)]);
+    assert.deepEqual(await cluster.reported(), []);
+  });
+
   it("loses the leaders of hundreds of quiesced regions and keyspaces within 15 s @long", async () => {
     const cluster = await SlowCluster.start(SEED, { regions: 300, keyspaces: 100 });
     assert.ok(leadersOn(cluster.store(0)) > 130);

@@ -1,6 +1,6 @@
 /**
  * How each kind of command and read appears in the audit log. A kind without a row does not compile. The log may name
- * keys, but never values or a procedure's arguments.
+ * keys, but never values or the arguments of a procedure or handler.
  */
 import type { AuditTarget } from "@rhea/common";
 import { CommandKind, ReadKind, isRangeCheck, type Command, type Read, type ReadResultInit } from "@rhea/proto";
@@ -30,6 +30,7 @@ export const COMMANDS: Readonly<Record<keyof typeof CommandKind, "always" | "if 
   CMD_UNLOCK: "always",
   CMD_BREAK_LOCK: "always",
   CMD_EXECUTE: "always",
+  CMD_INVOKE: "always",
   CMD_TRANSACTION: "always",
   CMD_RAISE: "always",
   CMD_RAISE_SEQUENCES: "always",
@@ -153,7 +154,8 @@ function keysOf(command: Command): AuditTarget {
   }
 }
 
-function detailsOf({ procedure, ttlMs }: Command): AuditTarget["details"] {
+function detailsOf({ procedure, handler, ttlMs }: Command): AuditTarget["details"] {
+  if (handler !== "") return { handler };
   if (procedure !== null) return { procedure: procedure.name, version: procedure.version };
   return ttlMs === 0 ? undefined : { ttlMs };
 }

@@ -122,6 +122,8 @@ export interface StoreEngineOptions {
   readonly writesIntoReserve?: boolean;
   /** The stored procedures that clients may call, from `compileProcedures`. Default: none. */
   readonly procedures?: readonly Procedure[] | undefined;
+  /** Default: invocations have no effect on this store. */
+  readonly invocations?: InvocationListener | undefined;
   /** The interval between consistency checks of each region led here. Default 0: only on request. */
   readonly compareIntervalMs?: number;
   readonly raft?: Partial<HostLimits> | undefined;
@@ -287,6 +289,29 @@ export interface StoreEngine {
 export interface Procedure extends ProcedureCode {
   /** SHA-256 of its module, hexadecimal. */
   readonly digest: string;
+}
+
+/** A call of `invoke`, as a handler receives it. */
+export interface Invocation {
+  readonly name: string;
+  readonly key: Buffer;
+  /** Empty if none were given. */
+  readonly args: Buffer;
+}
+
+/** The keys from `start` up to, but not including, `end`. An undefined bound is open. */
+export interface MissedRange {
+  readonly start: Buffer | undefined;
+  readonly end: Buffer | undefined;
+}
+
+/**
+ * Receives a store's invocations, in the order of each region's log. Called during apply: it must not throw or block.
+ */
+export interface InvocationListener {
+  onInvoked(invocation: Invocation): void;
+  /** A snapshot has replaced a part of a region's log, with any invocations in it. */
+  onMissed(range: MissedRange): void;
 }
 
 /** The keys that one user may read and write. Invariant: in each list no two spans touch. */

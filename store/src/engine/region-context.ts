@@ -1,5 +1,5 @@
 /** Builds the `RegionContext`, the only way in which a region's state machine reaches the layers above it. */
-import { KeyedQueue } from "@rhea/common";
+import { EMPTY_BYTES, KeyedQueue } from "@rhea/common";
 import type { RaftHost } from "@rhea/raft";
 import { TrackingBudget } from "../key-tracking/tracking-budget.js";
 import type { ChangeLogs } from "../changelog/change-logs.js";
@@ -28,7 +28,7 @@ interface Engine {
 
 type Listeners = Pick<
   RegionContext,
-  "onSnapshotApplied" | "onLeadership" | "onChanged" | "onStored" | "onFault" | "onApplied"
+  "onInvoked" | "onSnapshotApplied" | "onLeadership" | "onChanged" | "onStored" | "onFault" | "onApplied"
 >;
 
 export function createRegionContext(
@@ -90,10 +90,18 @@ export function createRegionContext(
   };
 }
 
+const boundOf = (key: string): Buffer | undefined => (key === "" ? undefined : Buffer.from(key, "latin1"));
+
 function createListeners(parts: EngineParts, tasks: BackgroundTasks, engine: Engine): Listeners {
   const { options } = parts;
   const listeners: Listeners = {
-    onSnapshotApplied: () => parts.counters.snapshotsApplied++,
+    // Copies, because the application may change or keep them.
+    onInvoked: ({ handler: name, key, value }) =>
+      options.invocations?.onInvoked({ name, key: Buffer.from(key), args: Buffer.from(value ?? EMPTY_BYTES) }),
+    onSnapshotApplied: ({ start, end }) => {
+      parts.counters.snapshotsApplied++;
+      options.invocations?.onMissed({ start: boundOf(start), end: boundOf(end) });
+    },
     onLeadership: (region, isLeader, term) => {
       if (isLeader) parts.counters.electionsWon++;
       options.onRegionLeadership?.(region.regionId, isLeader, term);

@@ -3,3 +3,4 @@ export { openLevelKv } from "./leveldb-engine.js";
 export { logRepair } from "./leveldb/repair-log.js";
 export { openStoreKv } from "./open-kv.js";
 export { readProcedures } from "./read-procedures.js";
+export { processUsage } from "./process-usage.js";

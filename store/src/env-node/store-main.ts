@@ -30,6 +30,7 @@ import { keepHeapSmall } from "./gc-tuning.js";
 import { logRepair } from "./leveldb/repair-log.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
+import { processUsage } from "./process-usage.js";
 import { readProcedures } from "./read-procedures.js";
 
 const AUDIT_MARGIN_BYTES = 256 << 20;
@@ -58,13 +59,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const served: { store?: RunningStore | undefined } = {};
   let phase = "begins";
   const lag = watchLoopLag(env);
-  const processStats = {
-    refusals,
-    certificateExpiries,
-    loopLag: lag.times,
-    cpuSeconds,
-    residentBytes: () => process.memoryUsage.rss(),
-  };
+  const processStats = { refusals, certificateExpiries, loopLag: lag.times, ...processUsage };
   const [storeNow, phaseNow] = [() => served.store, () => phase];
   const routes = createPages(storeNow, env, phaseNow, { ...processStats, audit: audit?.counts });
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
@@ -116,9 +111,4 @@ function etcdPortOf(config: StoreConfig, logger: Logger, audit: ProcessAuditLog 
   const [caFile, certFile, keyFile] = [config["tls.caFile"], config["tls.certFile"], config["tls.keyFile"]];
   return (address, authenticator, routes) =>
     openEtcdPort({ address, authenticator, routes, logger, audit, tls: tlsFiles({ caFile, certFile, keyFile }) });
-}
-
-function cpuSeconds(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1e6;
 }

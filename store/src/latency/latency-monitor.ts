@@ -5,6 +5,7 @@ import type { StoreEnvironment } from "../base/api.js";
 import type { AddressCache } from "../pd-client/address-cache.js";
 import { DiskProbe } from "./disk-probe.js";
 import { NetworkProbe } from "./network-probe.js";
+import { PauseDetector } from "./pause-detector.js";
 
 const SAMPLE_MS = 1_000;
 /** Counted in samples rather than time, so that a pause of any length is one outlier. */
@@ -13,22 +14,43 @@ const WINDOW = 5;
 const TIMER_MS = { min: 75, spread: 100 } as const;
 const TIMER_RESOLUTION_MS = 1;
 
+type Sample = Omit<StoreLatency, "pauseMs">;
+
+interface MonitoredStore {
+  readonly storeId: number;
+  readonly addresses: AddressCache;
+  /** One on each of the store's volumes. */
+  readonly directories: readonly string[];
+  readonly electionTimeoutMs: number;
+  /** Other stores learn it from their pings. */
+  readonly avoidsLeaders: boolean;
+}
+
 export class LatencyMonitor {
   readonly #env: StoreEnvironment;
   readonly #disks: readonly DiskProbe[];
   readonly #network: NetworkProbe;
-  #samples: StoreLatency[] = [];
+  readonly #pauses: PauseDetector;
+  readonly #avoidsLeaders: boolean;
+  #samples: Sample[] = [];
   #timer: TimerHandle | undefined;
 
-  /** `directories`: one on each of the store's volumes. */
-  constructor(env: StoreEnvironment, storeId: number, addresses: AddressCache, directories: readonly string[]) {
+  constructor(
+    env: StoreEnvironment,
+    { storeId, addresses, directories, electionTimeoutMs, avoidsLeaders }: MonitoredStore,
+  ) {
+    this.#pauses = new PauseDetector(electionTimeoutMs);
+    this.#avoidsLeaders = avoidsLeaders;
     this.#env = env;
     this.#disks = directories.map((directory) => new DiskProbe(env, directory));
     this.#network = new NetworkProbe(env, storeId, addresses);
   }
 
   addService(server: RpcServer): void {
-    server.unary(LatencyMethods.Ping, async () => ({ loopLagMs: this.#median("loopLagMs") }));
+    server.unary(LatencyMethods.Ping, async () => ({
+      loopLagMs: this.#median("loopLagMs"),
+      avoidsLeaders: this.#avoidsLeaders,
+    }));
   }
 
   /** Calls `report` every second once the window is full. */
@@ -53,6 +75,7 @@ export class LatencyMonitor {
         loopLagMs: this.#median("loopLagMs"),
         roundTripMs: this.#median("roundTripMs"),
         cpuPercent: this.#median("cpuPercent"),
+        pauseMs: this.#pauses.recurringPauseMs(this.#env.clock.monotonicMs()),
       });
     }
   }
@@ -68,7 +91,9 @@ export class LatencyMonitor {
       await new Promise<void>((resolve) => (this.#timer = scheduler.setTimer(delayMs, resolve)));
       timers++;
       plannedMs += delayMs + TIMER_RESOLUTION_MS;
-      elapsedMs = clock.monotonicMs() - startMs;
+      const nowMs = clock.monotonicMs();
+      this.#pauses.onTimer(nowMs - startMs - elapsedMs - delayMs, nowMs);
+      elapsedMs = nowMs - startMs;
     }
     return {
       loopLagMs: Math.max(0, elapsedMs - plannedMs) / timers,
@@ -76,7 +101,7 @@ export class LatencyMonitor {
     };
   }
 
-  #median(name: keyof StoreLatency): number {
+  #median(name: keyof Sample): number {
     const sorted = this.#samples.map((sample) => sample[name]).sort((a, b) => a - b);
     return Math.round(sorted[sorted.length >> 1] ?? 0);
   }

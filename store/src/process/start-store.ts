@@ -58,6 +58,7 @@ import { deleteStaleDataLater, finishSettingAside, removeProgressFile } from "./
 import { serveEtcd, type OpenEtcdPort, type ServedEtcd } from "./etcd-port.js";
 import type { FakePd } from "./fake-pd.js";
 import { startFeatureLevelPoll } from "./feature-level-poll.js";
+import { startLeaderHandoff } from "./leader-handoff.js";
 
 /** What a store needs beside its configuration. */
 export interface StoreDependencies {
@@ -70,6 +71,7 @@ export interface StoreDependencies {
   readonly fakePd: FakePd | undefined;
   /** The modules that the configuration names, compiled. */
   readonly procedures?: StoreEngineOptions["procedures"];
+  readonly invocations?: StoreEngineOptions["invocations"];
   readonly heapLimitBytes?: StoreEngineOptions["heapLimitBytes"];
   /** The total time that the event loop has been busy. */
   readonly activeMs?: () => number;
@@ -86,6 +88,8 @@ export interface StoreDependencies {
    * The store entered or left recovery mode, and must be abandoned and started again. Absent: it cannot be recovered.
    */
   readonly onRestart?: () => void;
+  /** The store leads a region only while no other voter can. Default false. */
+  readonly avoidsLeaders?: boolean;
   /** Serves raft on the clients' port, also under PD. */
   readonly hasOnePort?: boolean;
   /**
@@ -135,7 +139,7 @@ const PLACE_MS = 3_000;
 /** Starts a store and resolves once it serves (and, at its very first start, once PD has accepted it). */
 export async function startStore(config: StoreConfig, dependencies: StoreDependencies): Promise<RunningStore> {
   const { env, fakePd, onPhase } = dependencies;
-  const { disk, net, scheduler, logger } = env;
+  const { disk, scheduler, logger } = env;
   const dataDirectory = dataDirectoryOf(config.dataDir);
   const directories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
   if (fakePd === undefined && config.pd.length === 0)
@@ -174,16 +178,17 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const hadData = wasMember(dependencies, claimed, engine, caches);
     const parts = { storeId, identity, hadData, engine, recovery, ...files, directories, hasJoined, ...caches };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
-    const latency = closers.keep(new LatencyMonitor(env, storeId, caches.addresses, volumesOf(config, directories)));
+    const latency = closers.keep(createLatencyMonitor(config, dependencies, claimed, caches));
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts, latency);
     caches.addresses.update([fullStore(store)]);
     onPhase?.("registering with PD");
     client = pd && createPdClient(dependencies, caches, { pd, engine, clusterId, store, ...files }, latency, etcd);
     closers.add(() => client?.close());
     if (client !== undefined) await join(client, dependencies, claimed, hadData);
-    const stopLevelPoll = fakePd && startFeatureLevelPoll({ net, scheduler, engine, clusterId, stores: fakePd.stores });
+    const stopWithoutPd = fakePd && startWithoutPd(dependencies, fakePd, parts);
     closers.keep(await deleteStaleDataLater({ directories, scheduler, logger, ...retentionOf(config) }));
     const stop = async (graceMs: number): Promise<void> => {
+      stopWithoutPd?.();
       await etcd.close(graceMs > 0);
       client?.close();
       await ports.close(graceMs);
@@ -195,7 +200,6 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       address: ports.bound,
       abandon: () => stop(0),
       close: async () => {
-        stopLevelPoll?.();
         client?.drainLeaders();
         await engine.host.transferAllLeaders(config["shutdown.transferMs"]);
         await stop(SERVER_GRACE_MS);
@@ -279,6 +283,20 @@ async function join(client: PdClient, { onFirstJoin }: StoreDependencies, { isNe
   if (onFirstJoin === undefined ? isNew : !hadData) await joined;
 }
 
+/** Starts the background work that takes PD's place. Returns how to stop it. */
+function startWithoutPd(
+  { env, avoidsLeaders }: StoreDependencies,
+  { stores }: FakePd,
+  { engine, identity: { clusterId }, addresses }: Pick<RunningStore, "engine" | "identity"> & Caches,
+): () => void {
+  const stopLevelPoll = startFeatureLevelPoll({ ...env, engine, clusterId, stores });
+  const handoff = avoidsLeaders === true ? startLeaderHandoff(env, engine, addresses) : undefined;
+  return () => {
+    stopLevelPoll();
+    handoff?.close();
+  };
+}
+
 function wasMember({ fakePd }: StoreDependencies, claimed: Claimed, engine: StoreEngineCore, caches: Caches): boolean {
   // Without PD, a store has regions from the start. Its incarnation rises only after it has participated in raft.
   if (fakePd !== undefined) return claimed.identity.incarnation > 1;
@@ -315,6 +333,7 @@ function engineOptions(
     ...dependencies.engine,
     env,
     procedures: dependencies.procedures,
+    invocations: dependencies.invocations,
     heapLimitBytes: dependencies.heapLimitBytes,
     bcrypt: dependencies.bcrypt,
     clusterId: identity.clusterId,
@@ -423,14 +442,15 @@ async function placeKeyspace(pd: PdChannel, clusterId: number, name: string): Pr
 }
 
 function createPdClient(
-  { env, activeMs, onLogLevel, onJoinFailed, onFatal }: StoreDependencies,
+  { env, activeMs, avoidsLeaders = false, onLogLevel, onJoinFailed, onFatal }: StoreDependencies,
   { addresses, users, revocations, learners, timestamps }: Caches,
   options: Pick<PdClientOptions, "pd" | "engine" | "clusterId" | "store"> &
     Pick<RunningStore, "dataDirectory" | "usedSize">,
   latency: LatencyMonitor,
   { onSlowCause }: ServedEtcd,
 ): PdClient {
-  const measure = createStoreMeasure({ ...env, ...options, activeMs });
+  const measureStore = createStoreMeasure({ ...env, ...options, activeMs });
+  const measure = async () => ({ ...(await measureStore()), avoidsLeaders });
   const onConfig = (clusterConfig: ClusterConfig): void => {
     onLogLevel?.(clusterConfig.logLevel ?? "");
     if (clusterConfig.revocations !== null) revocations.add(clusterConfig.revocations.list);
@@ -446,9 +466,15 @@ function retentionOf(config: StoreConfig) {
   return { keepMs: config["kept.ms"], reserveBytes: config["disk.reserveBytes"] };
 }
 
-/** One directory on each volume that the store may have. */
-function volumesOf({ logDir }: StoreConfig, { dataDirectory, logDirectory }: IdentityDirectories): string[] {
-  return logDir === undefined ? [logDirectory] : [logDirectory, dataDirectory];
+function createLatencyMonitor(
+  config: StoreConfig,
+  { env, avoidsLeaders = false }: StoreDependencies,
+  { identity: { storeId }, directories: { dataDirectory, logDirectory } }: Claimed,
+  { addresses }: Caches,
+): LatencyMonitor {
+  const directories = config.logDir === undefined ? [logDirectory] : [logDirectory, dataDirectory];
+  const electionTimeoutMs = config["raft.tickMs"] * config["raft.electionTicks"];
+  return new LatencyMonitor(env, { storeId, addresses, directories, electionTimeoutMs, avoidsLeaders });
 }
 
 async function prepareDirectory(disk: Disk, directory: string): Promise<void> {

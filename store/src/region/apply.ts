@@ -392,6 +392,7 @@ function finish(region: Region, entryCommand: EntryCommand, result: CommandResul
     region.context.largeResults.put(command, bytes);
   if (sessions.excessRewriteBytes > excessRewriteBytes)
     region.context.rewrites.spend(entryCommand.user, sessions.excessRewriteBytes - excessRewriteBytes);
+  if (command.kind === CommandKind.CMD_INVOKE) region.context.onInvoked(command);
   pending?.sink.command(pending.id, bytes);
 }
 

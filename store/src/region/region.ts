@@ -133,7 +133,9 @@ export interface RegionContext extends StoreView {
   markCorrupt(region: Region, reason: string): RheaError;
   /** Commands applied, errors answered: for metrics. */
   onApplied(commands: number): void;
-  onSnapshotApplied(): void;
+  /** Called once for each CMD_INVOKE that is applied, and not for its retries. */
+  onInvoked(command: Command): void;
+  onSnapshotApplied(range: KeyRange): void;
 }
 
 /** A region's peer. Only applied entries, snapshots and forced recovery change its replicated state. */

@@ -79,7 +79,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   // An unfenced keyspace has yet to load its index, and clears the flag itself.
   if (region.isFenced || keyspaceAt(manifest.descriptor.start, manifest.descriptor.end) === undefined)
     region.node?.setLoading(false);
-  context.onSnapshotApplied();
+  context.onSnapshotApplied(manifest.descriptor);
   context.onChanged(region);
 }
 

@@ -19,6 +19,10 @@ import type { StoreEngineCore } from "../engine/store-engine.js";
 import { BUSY_REASONS } from "../peers/summaries.js";
 import type { RunningStore } from "../process/start-store.js";
 import type { Region } from "../region/region.js";
+import { leaderlessRegions } from "./health.js";
+
+/** `unknown`: the node has no such handler. `dropped`: too many invocations were waiting. */
+export type HandlerOutcome = "ok" | "failed" | "unknown" | "dropped";
 
 /** What only the process knows. */
 export interface ProcessStats {
@@ -27,6 +31,8 @@ export interface ProcessStats {
   /** Absent while auditing is off. */
   readonly audit?: AuditCounts | undefined;
   readonly certificateExpiries?: () => readonly CertificateExpiry[];
+  /** Absent unless the store is an embedded node. */
+  readonly invocations?: Readonly<Record<HandlerOutcome, number>>;
   readonly loopLag: Durations;
   readonly cpuSeconds: () => number;
   readonly residentBytes: () => number;
@@ -78,6 +84,12 @@ export const STORE_METRICS = [
     "code",
   ),
   counter("refused_calls_total", "Calls refused as unauthorized, by method", ({ refusals }) => refusals, "method"),
+  counter(
+    "invocations_total",
+    "Invocations of an embedded node's handlers, by outcome: ok, failed, unknown or dropped",
+    ({ invocations = {} }) => Object.entries<number>(invocations),
+    "outcome",
+  ),
   counter("audit_lines_total", "Lines written to the audit log", ({ audit }) => audit?.written ?? 0),
   counter(
     "audit_dropped_lines_total",
@@ -96,9 +108,7 @@ export const STORE_METRICS = [
   gauge("resident_memory_bytes", "Resident memory of the process", ({ residentBytes }) => residentBytes()),
   gauge("busy", "1 while writes are refused or stand still, by reason", ({ engine }) => busyByReason(engine), "reason"),
   gauge("leaders", "Regions led by this store", ({ host }) => host.leaders),
-  gauge("leaderless_regions", "Live peers here that know of no leader", ({ engine }) =>
-    sumOver(engine, ({ state, hasLeft, leaderId }) => +(state === "live" && !hasLeft && leaderId === 0)),
-  ),
+  gauge("leaderless_regions", "Live peers here that know of no leader", ({ engine }) => leaderlessRegions(engine)),
   counter("elections_won_total", "Times that a peer here began to lead", ({ engine }) => engine.counters.electionsWon),
   gauge("proposal_bytes", "Bytes of writes that were taken in and are not applied yet", ({ engine }) =>
     sumOver(engine, ({ proposals }) => proposals.unappliedBytes),

@@ -3,6 +3,7 @@ import type { Clock, Disk } from "@rhea/common";
 import { raftPeersOf } from "../format/descriptor.js";
 import { partnerOf } from "../region/merge/rules.js";
 import type { RunningStore } from "../process/start-store.js";
+import { readiness } from "./health.js";
 import { createStoreMetrics, type ProcessStats } from "./metrics.js";
 
 /** A page, as the status server of rpc takes it. */
@@ -57,34 +58,6 @@ export function createPages(
     "/debug/regions": onceServing((running) => json(describeRegions(running))),
     "/debug/describe": onceServing((running) => json(describeStore(running))),
   };
-}
-
-function readiness(store: RunningStore): { name: string; isOk: boolean; detail: string }[] {
-  const faults = store.engine.faults();
-  return [
-    { name: "serving", isOk: !store.engine.isClosing, detail: store.engine.isClosing ? "stopping" : store.address },
-    // A serving store has joined before. Losing PD stops scheduling, but not reads and writes.
-    { name: "pd", isOk: true, detail: store.hasJoined() ? "accepted" : "has not answered since the start" },
-    // This wait must not fail readiness, because the stores that it waits for may be started only once this one is
-    // ready.
-    { name: "admission", isOk: true, detail: describeWait(store) },
-    // A peer in error is PD's to replace; the store serves its other regions.
-    {
-      name: "faults",
-      isOk: true,
-      detail: faults.length === 0 ? "none" : faults.map(({ error }) => error.message).join("; "),
-    },
-  ];
-}
-
-/** Describes which regions await the stale-disk check, and whose confirmation they need. */
-function describeWait({ engine, hasJoined, recovery }: RunningStore): string {
-  if (recovery.isActive) return "in recovery mode until rheactl recover finishes";
-  const waiting = engine.host.waitingGroups();
-  if (waiting.length === 0) return "all regions take part";
-  const stores = [...new Set(waiting.flatMap((group) => group.stores))].sort((a, b) => a - b);
-  const whom = [...(hasJoined() ? [] : ["PD"]), ...(stores.length === 0 ? [] : [`stores ${stores.join(", ")}`])];
-  return `${waiting.length} regions wait for ${whom.join(" or ")} to confirm that this disk is current`;
 }
 
 function describeRegions({ engine }: RunningStore): unknown[] {

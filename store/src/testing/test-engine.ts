@@ -35,7 +35,7 @@ export interface Subject {
 }
 
 type Parts = Partial<Pick<Subject, "env" | "kv" | "raft" | "stores">> &
-  Pick<StoreEngineOptions, "procedures"> &
+  Pick<StoreEngineOptions, "procedures" | "invocations"> &
   Pick<StoreEngineOptions, "limits">;
 
 /** Runs what can run at this moment, then waits for `promise`. */
@@ -59,6 +59,7 @@ export async function openStore(parts: Parts = {}, initialRegions: readonly Init
     snapshotDirectory: "snapshots",
     initialRegions,
     procedures: parts.procedures,
+    invocations: parts.invocations,
     // What has settled is in the key-value engine, where tests examine it and damage it. Range deletions take the way
     // on which more can go wrong.
     limits: { batchMs: 0, rangeRows: 0, ...parts.limits },

@@ -6,7 +6,7 @@
 import { describeRegion, keyspaceOf, type RegionPeer, type RegionView } from "../../cluster/index.js";
 import { leaderRefusal, PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
-import { addTo, isSchedulable, leaderCount, scattering, transferStep } from "../balance-filters.js";
+import { addTo, isSchedulable, leaderCount, scattering, transferStep, wantsLeaders } from "../balance-filters.js";
 import { acceptsLeaders, incomingSnapshots } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 
@@ -54,7 +54,7 @@ export const balanceLeadersScheduler: ClusterScheduler = {
 export function* balanceLeaders(scope: BalanceScope, context: ScheduleContext): Generator<Move> {
   const counts = new Map<number, number>();
   for (const store of context.view.stores.all()) {
-    if (acceptsLeaders(store, context)) counts.set(store.storeId, scope.countOn(store.storeId));
+    if (acceptsLeaders(store, context) && wantsLeaders(store)) counts.set(store.storeId, scope.countOn(store.storeId));
   }
   const run = { scope, context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
   for (;;) {

@@ -38,6 +38,14 @@ describe("commands", () => {
       { dk: "" },
     ],
     [
+      "invoke changes nothing",
+      { dk: "0" },
+      { kind: CommandKind.CMD_INVOKE, key, handler: "h", value: bytes("1") },
+      true,
+      undefined,
+      { dk: "0" },
+    ],
+    [
       "putIfAbsent writes where nothing is",
       {},
       { kind: CommandKind.CMD_PUT_IF_ABSENT, key, value: bytes("1") },

@@ -40,6 +40,7 @@ import {
   type View,
 } from "./decision.js";
 import { EXECUTE_RULE } from "./execute.js";
+import { INVOKE_RULE } from "./invoke.js";
 import { BREAK_LOCK_RULE, LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
 import { RENEW_RULE } from "./renew.js";
@@ -256,6 +257,7 @@ const RULES = {
   ...RAISE_RULES,
   ...STANDBY_RULES,
   [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
+  [CommandKind.CMD_INVOKE]: INVOKE_RULE,
   [CommandKind.CMD_TRANSACTION]: TRANSACTION_RULE,
   [CommandKind.CMD_NOOP]: { ...WRITES, ...KEYLESS, passesFence: true, check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
@@ -350,6 +352,7 @@ export function checkCommand(command: Command, bytes: number): void {
     (command.ifRevision !== null &&
       command.kind !== CommandKind.CMD_RENEW &&
       command.kind !== CommandKind.CMD_BREAK_LOCK) ||
+    (command.handler !== "" && command.kind !== CommandKind.CMD_INVOKE) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
   // Reject unused fields, which would take memory and log space without counting against any limit.
   if ((keys !== "entries" && command.entries.length > 0) || (from !== "store" && hasOwnFields) || hasStrayField)

@@ -62,6 +62,7 @@ async function values(log: Recorder): Promise<void> {
   const execute = { kind: Kind.CMD_EXECUTE, procedure: { name: "swap", version: 1 }, entries: [{ key }] };
   await log.call("execute", { ...execute, value: bytes("4") });
   await log.call("execute, failing", execute);
+  await log.call("invoke", { kind: Kind.CMD_INVOKE, handler: "refresh", ...row("a", "5") });
 }
 
 async function counters(log: Recorder): Promise<void> {

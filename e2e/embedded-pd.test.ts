@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { Closers, silentLogger, type RheaError } from "@rhea/common";
-import { embed, type EmbeddedRhea, type EmbedOptions } from "@rhea/embedded";
+import { connect, embed, type EmbeddedRhea, type EmbedOptions } from "@rhea/embedded";
 import { RaftMethods } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
@@ -77,7 +77,7 @@ describe("an embedded node under PD", function () {
   it("runs as the README says, and lets the process end when it is closed", async () => {
     assert.deepEqual(
       BLOCKS.map(({ file }) => file),
-      ["start-pd.sh", "app.mjs", "move.mjs"],
+      ["start-pd.sh", "app.mjs", "handlers.mjs", "move.mjs"],
     );
     const inFolder = prepareFolder(at());
     // The shell prints PD's arguments, so that the test owns the process.
@@ -193,6 +193,69 @@ describe("an embedded node under PD", function () {
     assert.equal(restarted.storeId, replacement.storeId);
     assert.equal(String(await restarted.getAndPut("a", "2")), "1");
   });
+
+  it("serves again when its nodes exchange addresses, also while one of them is missing", async () => {
+    await startPd();
+    const startAt = (i: number, port: number) =>
+      start(i, {
+        name: `n${i}`,
+        storeEngineOptions: { rocksDBOptions: { dbPath: at(`db-${i}`) }, serverAddress: { port: ports[port]! } },
+      });
+    const nodes = await Promise.all([0, 1, 2].map((i) => startAt(i, i)));
+    await untilReplicated(nodes[0]!);
+    const outside = closers.keep(await connect({ pd: [pdAddress], timeoutMs: WAIT_MS }));
+    await outside.put("a", "1");
+    await Promise.all(nodes.map((node) => node.close()));
+    const [first, second] = await Promise.all([startAt(0, 1), startAt(1, 2)]);
+    assert.equal(String(await first.getAndPut("a", "2")), "1");
+    assert.equal(String(await outside.getAndPut("a", "3")), "2");
+    const third = await startAt(2, 0);
+    await untilReplicated(third);
+    await second.close();
+    assert.equal(String(await third.getAndPut("a", "4")), "3");
+  });
+
+  for (const lost of ["db", "raft"])
+    it(`rejoins by its error's advice after losing only its ${lost} folder, and is told of missed invocations`, async () => {
+      await startPd();
+      const seen: string[] = [];
+      const options: Partial<EmbedOptions> = {
+        storeEngineOptions: {
+          rocksDBOptions: { dbPath: at("db") },
+          raftDataPath: at("raft"),
+          serverAddress: { port: ports[0]! },
+        },
+        handlers: { note: ({ args }) => seen.push(String(args)) },
+        onInvocationsMissed: ({ start: from, end }) => seen.push(`missed ${String(from)} to ${String(end)}`),
+        avoidLeaders: true,
+      };
+      const node = await start(0, options);
+      const [other] = await Promise.all([start(1), start(2)]);
+      await untilReplicated(node);
+      await until(
+        "it has given up its leader",
+        async () => /^rhea_store_leaders 0$/m.test(await node.metrics()),
+        WAIT_MS,
+      );
+      await node.close();
+      await other.put("a", "1");
+      await other.invoke({ name: "note", key: "a", args: "in the snapshot" });
+
+      rmSync(at(lost), { recursive: true });
+      const { code, message } = await start(0, options).then(
+        () => assert.fail("it has started"),
+        (error: unknown) => error as RheaError,
+      );
+      const [, folders, id] = /delete (.*), and start this node with replacesStore: (\d+)\./.exec(message) ?? [];
+      assert.deepEqual([code, Number(id), message.includes("new name")], ["DISK_LOST", node.storeId, false], message);
+      for (const folder of folders!.split(" and ")) rmSync(folder, { recursive: true });
+      const successor = await start(0, { ...options, replacesStore: Number(id) });
+      await untilHolding(successor);
+      await other.invoke({ name: "note", key: "a", args: "in the log" });
+      await until("it has run the handler", async () => seen.includes("in the log"), WAIT_MS);
+      assert.deepEqual([...new Set(seen)], ["missed undefined to undefined", "in the log"]);
+      assert.equal(String(await successor.get("a", { readOnlySafe: false })), "1");
+    });
 
   it("joins under TLS, as PD's own node and as a guest with another CA", async () => {
     const [hostCa, guestCa] = [closers.keep(new TlsCluster()), closers.keep(new TlsCluster())];

@@ -10,7 +10,7 @@ import { blocksOf, prepareFolder } from "./harness/page.js";
 import { killAll, launch, run } from "./harness/process.js";
 import { CLUSTER_ID, TlsCluster } from "./harness/tls-cluster.js";
 
-// The blocks with a file name run in embedded-pd.test.ts.
+// Most blocks with a file name run in embedded-pd.test.ts.
 const [ONE_NODE = "", GUIDE = "", HELLO = "", ...UNTESTED] = blocksOf("embedded/README.md")
   .filter(({ file }) => file === "")
   .map(({ code }) => code);
@@ -34,6 +34,13 @@ describe("an embedded node", function () {
       const ended = await run(program, [], { timeoutMs: 60_000 });
       assert.deepEqual(ended, { code: 0, out: `run ${count}\nKEY_TOO_LARGE\n`, err: "" });
     }
+  });
+
+  it("runs a handler as the README says", async () => {
+    const { code } = blocksOf("embedded/README.md").find(({ file }) => file === "handlers.mjs")!;
+    const node = launch(save(code), []);
+    await node.says(/^tea is 3 after a sale$/m, 60_000);
+    assert.equal((await node.stop("SIGINT")).code, 0, node.said());
   });
 
   it("runs three times from the guide's file, and again on the same folders after a kill @long", async () => {

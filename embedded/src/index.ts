@@ -5,7 +5,9 @@
  */
 export { embed, readOptions } from "./env-node/embed.js";
 export type { EmbeddedRhea } from "./env-node/embed.js";
-export type { EmbedOptions, PlacementDriverOptions, StoreOptions, TlsOptions } from "./options.js";
+export type { EmbedOptions, Handler, PlacementDriverOptions, StoreOptions, TlsOptions } from "./options.js";
+export type { NodeHealth } from "./env-node/node-status.js";
+export type { HealthCheck, Invocation, MissedRange } from "@rhea/store";
 export type { Logger, LogLevel } from "@rhea/common";
 export type { LevelLogger } from "@rhea/common/env-node";
 // Whoever has installed only this package needs the client's errors and types too.

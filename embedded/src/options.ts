@@ -1,6 +1,6 @@
 /** The options of an embedded node. They have the names of RheaKV's, in a YAML file and in code alike. */
-import type { ConnectOptions } from "@rhea/client";
-import { STORE_CONFIG } from "@rhea/store";
+import type { ConnectOptions, RheaClient } from "@rhea/client";
+import { STORE_CONFIG, handlerNameProblem, type Invocation, type MissedRange } from "@rhea/store";
 import { RheaError, checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel } from "@rhea/common";
 import type { LevelLogger } from "@rhea/common/env-node";
 
@@ -30,7 +30,17 @@ export interface StoreOptions {
    * port, and has no PD.
    */
   readonly serverAddress?: { readonly ip?: string; readonly port: number };
+  readonly commonNodeOptions?: {
+    /**
+     * How long a leader may be silent before the others elect a new one; 300 to 60,000, default 600. Set it above the
+     * longest time that the application blocks its event loop, and the same on all nodes.
+     */
+    readonly electionTimeoutMs?: number;
+  };
 }
+
+/** Runs on a node for a call of `invoke`. `kv` is that node's client. A returned promise is awaited, for up to 10 s. */
+export type Handler = (invocation: Invocation, kv: RheaClient) => unknown;
 
 /** Whether a placement driver (PD) manages the node. A data folder keeps the mode that it was created with. */
 export interface PlacementDriverOptions {
@@ -98,6 +108,18 @@ export interface EmbedOptions {
   readonly splitKeys?: readonly string[];
   /** Modules for `execute`: files, or folders of .mjs and .js files. Give all nodes the same. Default: none. */
   readonly procedures?: readonly string[];
+  /**
+   * What `invoke` can run on this node, by name. Handlers run one at a time, in the order of each region's log. Cannot
+   * be set in a YAML file.
+   */
+  readonly handlers?: Readonly<Record<string, Handler>>;
+  /**
+   * Runs in place of the invocations for a range of keys that this node may have missed: it has caught up from a
+   * snapshot, or its handlers fell too far behind. Cannot be set in a YAML file.
+   */
+  readonly onInvocationsMissed?: (range: MissedRange, kv: RheaClient) => unknown;
+  /** True: this node leads a region only while no other can. It still keeps replicas and votes. Default false. */
+  readonly avoidLeaders?: boolean;
   /** Bounds the changes that are kept for watches, on this node. Default: for 1 hour, and 256 MiB. */
   readonly changelog?: { readonly keepMs?: number; readonly maxBytes?: number };
   /** Default true. False: any replica may serve a read, which is linearizable anyway. */
@@ -158,6 +180,13 @@ const SETTINGS = {
   "storeEngineOptions.raftDataPath": { type: "string", isPath: true, doc: "the folder for the raft log" },
   "storeEngineOptions.serverAddress.ip": { type: "string", doc: "the host to listen on" },
   "storeEngineOptions.serverAddress.port": { type: "integer", min: 0, max: 65_535, doc: "the port to listen on" },
+  "storeEngineOptions.commonNodeOptions.electionTimeoutMs": {
+    type: "integer",
+    min: 300,
+    max: 60_000,
+    doc: "how long a leader may be silent",
+  },
+  avoidLeaders: { type: "boolean", doc: "whether the node leads only while no other can" },
   initialServerList: { type: "string", doc: "host:port of all nodes, separated by commas" },
   splitKeys: { type: "strings", doc: "the keys at which regions begin" },
   procedures: { type: "strings", isPath: true, doc: "files or folders with modules of procedures" },
@@ -184,10 +213,10 @@ export type Settings = ConfigOf<typeof SETTINGS>;
 export function settingsOf(options: EmbedOptions, expandPath?: (path: string) => string): Settings {
   const settings = checkConfig(SETTINGS, options, {
     source: "embed",
-    others: ["logger", "client", "onFatal"],
+    others: ["logger", "client", "onFatal", "handlers", "onInvocationsMissed"],
     expandPath,
   });
-  const problem = problemOf(options, settings);
+  const problem = problemOf(options, settings) ?? handlersProblem(options);
   if (problem !== undefined) throw new RheaError("INVALID_CONFIG", `embed: ${problem}`);
   return settings;
 }
@@ -210,6 +239,24 @@ function problemOf({ tls, client, onFatal }: EmbedOptions, settings: Settings): 
   if (timeout !== undefined && client?.timeoutMs === undefined && settings.failoverRetries !== undefined)
     return `client.${timeout} is not supported: use timeoutMs, in milliseconds`;
   return onFatal === undefined || typeof onFatal === "function" ? undefined : "onFatal is no function";
+}
+
+/** Of any realm. The entries of a Map and the methods of a class are not own properties, and would be ignored. */
+function isPlainObject(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function handlersProblem({ handlers = {}, onInvocationsMissed }: EmbedOptions): string | undefined {
+  if (onInvocationsMissed !== undefined && typeof onInvocationsMissed !== "function")
+    return "onInvocationsMissed is no function";
+  if (!isPlainObject(handlers)) return "handlers must be a plain object of functions, such as { refresh({ key }) {} }";
+  for (const [name, handler] of Object.entries(handlers)) {
+    const problem = typeof handler === "function" ? handlerNameProblem(name) : "it is no function";
+    if (problem !== undefined) return `handlers: ${JSON.stringify(name)}: ${problem}`;
+  }
+  return undefined;
 }
 
 /** Reads the text of a YAML file. Throws INVALID_CONFIG with the file's name, line and column. */

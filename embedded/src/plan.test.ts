@@ -58,6 +58,14 @@ describe("the plan of a node", () => {
     assert.equal(plan(parseOptions("guide.yaml", GUIDE)).client.timeoutMs, 15_000);
   });
 
+  it("takes the election timeout under RheaKV's name, in whole ticks", () => {
+    const ticks = (electionTimeoutMs?: number) =>
+      plan({ storeEngineOptions: { rocksDBOptions: { dbPath: "db" }, commonNodeOptions: { electionTimeoutMs } } })
+        .electionTicks;
+    assert.deepEqual([ticks(), ticks(300), ticks(600), ticks(5_000)], [8, 4, 8, 67]);
+    assert.throws(() => ticks(5), { code: "INVALID_CONFIG", message: /electionTimeoutMs/ });
+  });
+
   it("does not depend on the order of servers and keys", () => {
     const one = plan(node({ initialServerList: LIST, splitKeys: ["g", "p"] }));
     const other = plan(node({ initialServerList: LIST.split(",").reverse().join(" , "), splitKeys: ["p", "g"] }));

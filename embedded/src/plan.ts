@@ -65,6 +65,8 @@ interface CommonPlan {
   readonly raftDataPath: string;
   readonly procedures: readonly string[];
   readonly changelog: Readonly<Record<"changelog.keepMs" | "changelog.maxBytes", number>>;
+  readonly electionTicks: number;
+  readonly avoidsLeaders: boolean;
   readonly security: Security;
   readonly client: ConnectOptions;
 }
@@ -99,12 +101,18 @@ function planCommon(settings: Settings): Omit<CommonPlan, "folder" | "name" | "a
   if (dbPath === "") refuse("storeEngineOptions.rocksDBOptions.dbPath is missing: name a folder for the data");
   const raftDataPath = settings["storeEngineOptions.raftDataPath"] ?? dbPath;
   if (raftDataPath === "") refuse("storeEngineOptions.raftDataPath is empty: name a folder, or leave it out");
+  const electionTimeoutMs = settings["storeEngineOptions.commonNodeOptions.electionTimeoutMs"];
   return {
     clusterName: settings.clusterName ?? "rhea",
     engine: settings["storeEngineOptions.storageType"] === "Memory" ? "memory" : "leveldb",
     dbPath,
     raftDataPath,
     procedures: settings.procedures ?? [],
+    electionTicks:
+      electionTimeoutMs === undefined
+        ? STORE_CONFIG["raft.electionTicks"].default
+        : Math.ceil(electionTimeoutMs / STORE_CONFIG["raft.tickMs"].default),
+    avoidsLeaders: settings.avoidLeaders ?? false,
     changelog: {
       "changelog.keepMs": settings["changelog.keepMs"] ?? STORE_CONFIG["changelog.keepMs"].default,
       "changelog.maxBytes": settings["changelog.maxBytes"] ?? STORE_CONFIG["changelog.maxBytes"].default,

@@ -12,6 +12,16 @@ import { embedOn, type EmbeddedRhea } from "./embed.js";
 /** A loopback address of this process's own: nobody takes a port there while its node is away. */
 const IP = `127.1.${(process.pid >> 8) & 255}.${process.pid & 255}`;
 const until = polling(nodeScheduler, 30_000);
+const untilTrue = (what: string, holds: () => boolean | Promise<boolean>) =>
+  until(what, async () => (await holds()) || undefined);
+
+const metric = async (kv: EmbeddedRhea, name: string) =>
+  Number(
+    (await kv.metrics())
+      .split("\n")
+      .find((line) => line.startsWith(`rhea_store_${name} `))
+      ?.split(" ")[1] ?? 0,
+  );
 
 /** The real disk, whose syncs fail on request. */
 function breakableDisk() {
@@ -64,8 +74,8 @@ describe("embed", function () {
     while (free.size < 3) free.add(await freePort());
     const ports = [...free].sort();
     const initialServerList = ports.map((port) => `${IP}:${port}`).join();
-    return (i: number, disk = nodeDisk) =>
-      start({ serverAddress: { ip: IP, port: ports[i]! } }, { initialServerList }, disk);
+    return (i: number, disk = nodeDisk, more: Partial<EmbedOptions> = {}, store: Partial<StoreOptions> = {}) =>
+      start({ serverAddress: { ip: IP, port: ports[i]! }, ...store }, { initialServerList, ...more }, disk);
   }
 
   for (const storageType of ["RocksDB", "Memory"] as const) {
@@ -196,10 +206,124 @@ describe("embed", function () {
     await own.put("a", "2");
     assert.equal((await until("onFatal", () => failures.shift())).code, "DISK_FAILED");
     assert.equal(String(await own.getAndPut("a", "3")), "2");
+    assert.equal(String(await own.get("a", { readOnlySafe: false })).length, 1);
+    assert.deepEqual([own.health().isReady, await own.metrics()], [false, ""]);
+    assert.match(own.health().checks[0]!.detail, /^DISK_FAILED/);
     await own.close();
 
     for (const folder of ["db", "raft"]) rmSync(at(folder, "store-1"), { recursive: true });
     await node(0).catch((error: unknown) => failures.push(error as RheaError));
     assert.equal((await until("the refusal", () => failures.shift())).code, "STALE_IDENTITY");
+  });
+
+  it("runs handlers on every replica, whichever of them fail, and catches up after a restart @slow", async () => {
+    const node = await threeNodes();
+    const seen: string[] = [];
+    const noting = { handlers: { note: ({ args }: { args: Buffer }) => seen.push(String(args)) } };
+    const failing = { handlers: { note: () => assert.fail("broken") } };
+    const [first, second, third] = await Promise.all([node(0, nodeDisk, noting), node(1, nodeDisk, failing), node(2)]);
+    await third.invoke({ name: "note", key: "k", args: "1" });
+    await untilTrue("the first node has run it", () => seen.length > 0);
+    await first.close();
+    await second.invoke({ name: "note", key: "k", args: "2" });
+    await second.put("k", "v");
+    await untilTrue(
+      "both are counted",
+      async () => (await metric(second, 'invocations_total{outcome="failed"}')) === 2,
+    );
+    await untilTrue(
+      "both are counted",
+      async () => (await metric(third, 'invocations_total{outcome="unknown"}')) === 2,
+    );
+    await node(0, nodeDisk, noting);
+    await untilTrue("the first node has caught up", () => seen.length > 1);
+    assert.deepEqual([seen, String(await third.get("k"))], [["1", "2"], "v"]);
+  });
+
+  it("lets a handler call the client, and close its own node", async () => {
+    let closing: Promise<void> | undefined;
+    const kv = await start(
+      {},
+      {
+        handlers: {
+          async copy({ key, args }, client) {
+            await client.put(key, args);
+            await client.invoke({ name: "stop", key }).catch(() => undefined);
+          },
+          stop: (_, client) => (closing = client.close()),
+        },
+      },
+    );
+    await kv.invoke({ name: "copy", key: "k", args: Buffer.from([0xff]) });
+    await untilTrue("it closes", () => closing !== undefined);
+    await closing;
+    assert.deepEqual(await (await start()).get("k"), Buffer.from([0xff]));
+  });
+
+  it("refuses handlers and invocations that could never run", async () => {
+    const wrong = [new Map(), [() => 1], null, () => 1, { a: 1 }, { "no name": () => 1 }];
+    for (const handlers of wrong)
+      await assert.rejects(start({}, { handlers } as never), { code: "INVALID_CONFIG", message: /handlers/ });
+    await assert.rejects(start({}, { onInvocationsMissed: 1 } as never), /onInvocationsMissed is no function/);
+    const kv = await start();
+    const calls = [{ name: "" }, { key: undefined }, { args: {} }, { args: "x".repeat(65_537) }, { regionId: 2 }];
+    for (const call of calls)
+      await assert.rejects(kv.invoke({ name: "h", key: "k", ...call } as never), { code: "INVALID_ARGUMENT" });
+  });
+
+  it("offers its metrics and health, also without a quorum and once closed @slow", async () => {
+    const node = await threeNodes();
+    const kv = await node(0);
+    assert.deepEqual([kv.health().isReady, kv.health().leaderlessRegions], [true, 1]);
+    await node(1);
+    await kv.put("a", "1");
+    await untilTrue("it knows a leader", () => kv.health().leaderlessRegions === 0);
+    assert.equal(await metric(kv, 'regions{state="live"}'), 1);
+    await kv.close();
+    assert.deepEqual(kv.health().checks, [{ name: "serving", isOk: false, detail: "closed" }]);
+  });
+
+  for (const onlyLeaderRead of [true, false])
+    it(`reads from its own replica with readOnlySafe: false (onlyLeaderRead: ${onlyLeaderRead}) @slow`, async () => {
+      const node = await threeNodes();
+      const nodes = await Promise.all([0, 1, 2].map((i) => node(i, nodeDisk, { onlyLeaderRead })));
+      await nodes[0]!.put("a", "1");
+      const served = (kv: EmbeddedRhea) => metric(kv, 'request_seconds_count{type="read",operation="get"}');
+      for (const kv of nodes) {
+        await until("it has the key", () => kv.get("a", { readOnlySafe: false }));
+        const before = await served(kv);
+        for (let i = 0; i < 9; i++) await kv.get("a", { readOnlySafe: false });
+        assert.equal(await served(kv), before + 9);
+        for (let i = 0; i < 9; i++) await kv.get("a", { readOnlySafe: false, readFrom: "any" });
+        assert.ok((await served(kv)) < before + 18);
+      }
+    });
+
+  it("leads with avoidLeaders only while no other node can @slow", async () => {
+    const node = await threeNodes();
+    const splitKeys = ["f", "m"];
+    const [kv] = await Promise.all([0, 1].map((i) => node(i, nodeDisk, { splitKeys, avoidLeaders: true })));
+    await kv!.putAll(["a", "g", "z"].map((key) => ({ key, value: "1" })));
+    const third = await node(2, nodeDisk, { splitKeys });
+    await untilTrue("the third node leads all regions", async () => (await metric(third, "leaders")) === 3);
+  });
+
+  it("refuses to start empty when nodes without PD have exchanged addresses @slow", async () => {
+    const node = await threeNodes();
+    const withDisk = (i: number, disk: number) =>
+      node(i, nodeDisk, {}, { rocksDBOptions: { dbPath: at(`db-${disk}`) }, raftDataPath: at(`raft-${disk}`) });
+    const nodes = await Promise.all([withDisk(0, 0), withDisk(1, 1)]);
+    await nodes[0].put("a", "1");
+    await Promise.all(nodes.map((kv) => kv.close()));
+    const message = new RegExp(
+      `has the data of the node at ${nodes[0].address}, but this node is at ${nodes[1].address}`,
+    );
+    await assert.rejects(withDisk(1, 0), { code: "INVALID_CONFIG", message });
+    const [kv] = await Promise.all([withDisk(0, 0), withDisk(1, 1)]);
+    assert.equal(String(await kv.get("a")), "1");
+
+    await kv.close();
+    rmSync(at("raft-0"), { recursive: true });
+    await assert.rejects(withDisk(0, 0), { code: "DISK_LOST", message: /cannot resume\. .*cannot rejoin without PD/ });
   });
 });

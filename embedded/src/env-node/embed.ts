@@ -13,11 +13,14 @@ import {
   nodeClock,
   nodeDisk,
   nodeRng,
+  nodeScheduler,
   readUserFile,
 } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
+import { HandlerQueue } from "../handlers.js";
 import { parseOptions, settingsOf, type EmbedOptions } from "../options.js";
 import { planNode, type NodePlan } from "../plan.js";
+import type { NodeHealth } from "./node-status.js";
 import { startNode } from "./start-node.js";
 
 /** A client whose process is a node of the cluster. It keeps the process alive until it is closed. */
@@ -26,6 +29,10 @@ export interface EmbeddedRhea extends RheaClient {
   readonly address: string | undefined;
   /** The id of this node's store, as `kv.admin` and `rheactl` take it. */
   readonly storeId: number;
+  /** This node's `rhea_store_*` metrics in Prometheus' text format. Empty while its store is not running. */
+  metrics(): Promise<string>;
+  /** The state of this node's store. It does no I/O, and also works after a failure or `close`. */
+  health(): NodeHealth;
   /**
    * Rejects outstanding calls with SHUTTING_DOWN, transfers leadership to other nodes (3 s at most) and stops the
    * store. Resolves when its port and folders are free. Idempotent.
@@ -73,14 +80,15 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
   const { logger, onLogLevel } = loggingOf(plan, options);
   const remote = grpcNet({ tls: security.kind === "tls" ? security.client : undefined, logger });
   const warn = ({ message, code }: RheaError): void => logger.log("warn", message, { code });
-  const clientOn = async (net: Net, more: ConnectOptions): Promise<RheaClient> =>
+  const clientOn = async (net: Net, more: ConnectOptions, localStoreId?: () => number): Promise<RheaClient> =>
     createClient(
       { ...plan.client, ...more },
-      { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, net, warn },
+      { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, net, warn, localStoreId },
     );
   // Wrong client options must fail before the store registers with PD.
   if (plan.kind === "pd") await (await clientOn(remote, { pd: plan.store.pd })).close();
-  const node = await startNode(plan, { disk, logger, onLogLevel, clientNet: remote });
+  const handlers = new HandlerQueue<RheaClient>(options, { clock: nodeClock, scheduler: nodeScheduler, logger });
+  const node = await startNode(plan, { disk, logger, onLogLevel, clientNet: remote, invocations: handlers });
   // Each attempt picks its store again, so a retry goes from local to remote and back by itself.
   const net: Net = {
     ...remote,
@@ -90,8 +98,8 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
   // Under PD, the client does not wait for a first route: a restore or recovery needs the store before there is one.
   const connecting =
     plan.kind === "pd"
-      ? clientOn(net, { stores, pd: plan.store.pd, clusterId: node.clusterId })
-      : connect({ ...plan.client, stores }, { net, warn });
+      ? clientOn(net, { stores, pd: plan.store.pd, clusterId: node.clusterId }, node.storeId)
+      : connect({ ...plan.client, stores }, { net, warn, localStoreId: node.storeId });
   let client: RheaClient;
   try {
     client = await Promise.race([connecting, node.failed]);
@@ -108,12 +116,20 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
     setImmediate(() => options.onFatal?.(error));
   });
   let closing: Promise<void> | undefined;
-  return {
+  const embedded: EmbeddedRhea = {
     ...client,
     address: security.kind === "closed" ? undefined : node.address,
     get storeId() {
       return node.storeId();
     },
-    close: () => (closing ??= client.close().finally(() => node.close())),
+    metrics: () => node.status.metrics(),
+    health: () => node.status.health(),
+    close() {
+      handlers.close();
+      node.status.onStopped();
+      return (closing ??= client.close().finally(() => node.close()));
+    },
   };
+  handlers.start(embedded);
+  return embedded;
 }

@@ -6,7 +6,8 @@ import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { fileAdvice, isProgramError, RheaError } from "@rhea/common";
 import { lockDirectory, nodeDisk, type DirectoryLock } from "@rhea/common/env-node";
-import { layoutText, requireSameLayout, type NodePlan } from "../plan.js";
+import { identityIn } from "@rhea/store";
+import { layoutText, requireSameLayout, type FixedPlan, type NodePlan } from "../plan.js";
 
 const LAYOUT_FILE = "layout.json";
 const NAME_FILE = "name";
@@ -32,7 +33,7 @@ export async function lockFolders(plan: NodePlan): Promise<Folders> {
     await nodeDisk.mkdir(dbPath);
     await createOnce(file, `${layoutText(plan)}\n`);
     requireSameLayout(plan, file, await readFile(file, "utf8"));
-    if (plan.kind === "pd") await requireNoAbandonedData(plan);
+    await (plan.kind === "pd" ? requireNoAbandonedData(plan) : requireOwnAddress(plan));
     return [await privateFolder(join(dbPath, name)), await privateFolder(join(raftDataPath, name))] as const;
   });
   // LevelDB's own lock is per process, and a failed second attempt within the same process releases it.
@@ -74,6 +75,23 @@ async function requireNoAbandonedData({ dbPath, raftDataPath, folder, name }: No
     "INVALID_CONFIG",
     `embed: ${dbPath} has no data in ${folder}, but has those of a stopped node. ${remedies.join(" ")} ` +
       "If this node is new, start the others first, or give it its own dbPath",
+  );
+}
+
+/**
+ * Without PD, a node's address selects its folder. Nodes that exchange addresses would all start in new folders, and
+ * form an empty cluster. If `dbPath` holds only one node that has been part of a quorum, the nodes do not share it.
+ */
+async function requireOwnAddress({ dbPath, raftDataPath, folder, address, fakePd }: FixedPlan): Promise<void> {
+  const [other, ...more] = fakePd.stores.filter(({ name }) => existsSync(join(dbPath, name, IDENTITY_FILE)));
+  if (other === undefined || other.name === folder || more.length > 0) return;
+  const identity = await identityIn(nodeDisk, join(raftDataPath, other.name, "log"));
+  if (identity?.hasTakenPart !== true || (await isLocked(join(dbPath, other.name)))) return;
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `embed: ${dbPath} has the data of the node at ${other.address}, but this node is at ${address}. ` +
+      "Without PD, a node must keep its address: start it at the old one. " +
+      "If this node is new, start that one first, or give it its own dbPath",
   );
 }
 

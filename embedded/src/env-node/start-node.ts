@@ -10,12 +10,15 @@ import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { ClusterKey, grpcNet } from "@rhea/rpc";
 import { STORE_CONFIG, superviseStore, type Procedure, type RunningStore, type StoreConfig } from "@rhea/store";
 import { logRepair, openStoreKv, readProcedures } from "@rhea/store/env-node";
+import type { HandlerQueue } from "../handlers.js";
 import { joinHooks } from "../join.js";
 import { KillSwitch } from "../kill-switch.js";
 import { killableDisk, killableNet, openKillableKv } from "../killable-env.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
 import type { NodePlan } from "../plan.js";
 import { defaultKeyFile, lockFolders, storeName, type Folders } from "./folders.js";
+import { recordedStoreId, withNodeAdvice } from "./lost-data.js";
+import { NodeStatus } from "./node-status.js";
 
 const FOR_EVER_MS = 2 ** 31 - 1;
 
@@ -27,6 +30,7 @@ export interface RunningNode {
   /** It changes if the store starts over after PD rejected its disk as stale. */
   readonly storeId: () => number;
   readonly local: LocalServer;
+  readonly status: NodeStatus;
   /** Rejects with a RheaError if the store stops by itself. */
   readonly failed: Promise<never>;
   /**
@@ -42,13 +46,15 @@ export interface NodeDependencies {
   readonly onLogLevel: (level: string) => void;
   /** The network with the client's credentials. */
   readonly clientNet: Net;
+  readonly invocations: Pick<HandlerQueue<never>, "onInvoked" | "onMissed" | "counts">;
 }
 
 /** If it fails, nothing stays open. */
 export async function startNode(plan: NodePlan, dependencies: NodeDependencies): Promise<RunningNode> {
-  const { logger } = dependencies;
+  const { disk, logger, invocations } = dependencies;
   const procedures = readProcedures(plan.procedures);
   const folders = await lockFolders(plan);
+  const recordedId = await recordedStoreId(disk, folders);
   const local = new LocalServer(nodeScheduler);
   const failure = deferred();
   const failed = failure.promise as Promise<never>;
@@ -61,19 +67,23 @@ export async function startNode(plan: NodePlan, dependencies: NodeDependencies):
     await folders.release().catch((error: unknown) => logger.log("warn", `while stopping: ${String(error)}`));
     clearInterval(keepAlive);
   };
-  const onFatal = (error: RheaError): void => {
+  const onFatal = (cause: RheaError): void => {
     if (killSwitch.isKilled) return;
+    const error = withNodeAdvice(cause, plan, folders, current.storeId || recordedId);
+    status.onStopped(error);
     local.abort(`${error.code}: ${error.message}`);
     releasing = release();
     failure.reject(error);
   };
   const killSwitch = new KillSwitch(nodeScheduler, onFatal);
+  const status = new NodeStatus(disk, killSwitch.scheduler, invocations.counts);
   /** The promises of a killed store never settle. */
   const unlessFailed = <T>(work: Promise<T>): Promise<T> => Promise.race([work, failed]);
 
   const [started, stopping] = [deferred(), deferred()];
   const current = { address: "", clusterId: 0, storeId: 0 };
   const onRunning = (store: RunningStore | undefined): void => {
+    status.onRunning(store);
     if (store === undefined) return;
     const { clusterId, storeId } = store.identity;
     Object.assign(current, { address: store.registered.address, clusterId, storeId });
@@ -81,17 +91,8 @@ export async function startNode(plan: NodePlan, dependencies: NodeDependencies):
   };
   const hasStarted = (): boolean => current.storeId !== 0;
   const shutdown = stopping.promise.then(() => "close()");
-  const running = runStore(plan, {
-    ...dependencies,
-    procedures,
-    folders,
-    local,
-    killSwitch,
-    shutdown,
-    hasStarted,
-    onRunning,
-    onFatal,
-  });
+  const parts = { ...dependencies, procedures, folders, local, status, killSwitch };
+  const running = runStore(plan, { ...parts, shutdown, hasStarted, onRunning, onFatal });
   // Once it is being closed, `close` reports the error instead.
   Promise.race([running, stopping.promise]).catch((thrown: unknown) => onFatal(writeError("starting", thrown)));
   await unlessFailed(started.promise).catch(async (error: unknown) => {
@@ -111,13 +112,14 @@ export async function startNode(plan: NodePlan, dependencies: NodeDependencies):
       await (releasing ??= release());
     }
   };
-  return { ...current, storeId: () => current.storeId, local, failed, close };
+  return { ...current, storeId: () => current.storeId, local, status, failed, close };
 }
 
 interface StoreRun extends NodeDependencies {
   readonly procedures: readonly Procedure[];
   readonly folders: Folders;
   readonly local: LocalServer;
+  readonly status: NodeStatus;
   readonly killSwitch: KillSwitch;
   readonly shutdown: Promise<string>;
   readonly hasStarted: () => boolean;
@@ -127,10 +129,10 @@ interface StoreRun extends NodeDependencies {
 
 /** Runs the store until `shutdown`, as `rhea-store` does, but with all its I/O behind the kill switch. */
 async function runStore(plan: NodePlan, run: StoreRun): Promise<void> {
-  const { folders, local, killSwitch, disk, logger, clientNet, hasStarted, ...passedOn } = run;
+  const { folders, local, status, killSwitch, disk, logger, clientNet, hasStarted, ...passedOn } = run;
   const name = await storeName(plan, folders);
   const config = configOf(plan, folders, name);
-  const { net, pdNet } = await netsOf(plan, name, folders, local, logger);
+  const { net, pdNet } = await netsOf(plan, name, { folders, local, status, logger });
   const adminOn = (via: Net) => (): Admin =>
     connectAdmin({ ...plan.client, pd: config.pd, clusterId: config.clusterId }, { net: via });
   const admins = { asStore: adminOn(pdNet), asClient: adminOn(clientNet) };
@@ -140,6 +142,7 @@ async function runStore(plan: NodePlan, run: StoreRun): Promise<void> {
     ...(plan.kind === "pd" ? { fakePd: undefined, ...joinHooks(plan, joining) } : { fakePd: plan.fakePd }),
     statusAddress: "",
     hasOnePort: true,
+    avoidsLeaders: plan.avoidsLeaders,
     env: {
       clock: nodeClock,
       scheduler: killSwitch.scheduler,
@@ -159,7 +162,15 @@ function configOf(plan: NodePlan, { dataDir, logDir }: Folders, name: string): S
   const defaults = loadConfig(STORE_CONFIG, { argv: ["--name", name, "--data-dir", dataDir], env: {} });
   // The heap limit is the application's too, so the cache does not follow it.
   const cache = { "leveldb.cacheBytes": 32 << 20 };
-  const config = { ...defaults, ...cache, ...changelog, address, engine, logDir };
+  const config = {
+    ...defaults,
+    ...cache,
+    ...changelog,
+    address,
+    engine,
+    logDir,
+    "raft.electionTicks": plan.electionTicks,
+  };
   if (plan.kind === "fixed") return { ...config, clusterId: plan.fakePd.clusterId };
   // With a certificate or key, a new store requires roles even before PD has told it the feature level.
   if (security.kind === "key") return { ...config, ...plan.store, clusterKeyFile: security.file };
@@ -169,9 +180,7 @@ function configOf(plan: NodePlan, { dataDir, logDir }: Folders, name: string): S
 async function netsOf(
   plan: NodePlan,
   name: string,
-  folders: Folders,
-  local: LocalServer,
-  logger: Logger,
+  { folders, local, status, logger }: Pick<StoreRun, "folders" | "local" | "status" | "logger">,
 ): Promise<{ net: Net; pdNet: Net }> {
   const { security } = plan;
   if (security.kind === "closed") {
@@ -180,7 +189,8 @@ async function netsOf(
   }
   const keyFile = security.kind === "key" ? (security.file ?? (await defaultKeyFile(plan, folders))) : undefined;
   const key = keyFile === undefined ? undefined : new ClusterKey(resolve(keyFile), "store", name);
-  const net = grpcNet({ tls: security.kind === "tls" ? security.store : undefined, key, logger });
+  const onRefused = (path: string): void => status.onRefused(path);
+  const net = grpcNet({ tls: security.kind === "tls" ? security.store : undefined, key, logger, onRefused });
   const hasPdCa = security.kind === "tls" && security.pdCaFile !== undefined;
   return {
     net: {

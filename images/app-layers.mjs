@@ -97,12 +97,12 @@ import(${JSON.stringify(main)});
 function builtFiles(root, folder) {
   /** @type {Map<string, Buffer>} */
   const files = new Map([["package.json", readFileSync(join(root, folder, "package.json"))]]);
-  for (const output of ["dist", "gen"]) {
+  for (const output of ["dist", "gen", "lazy"]) {
     const base = join(root, folder, output);
     if (!existsSync(base)) continue;
     for (const name of readdirSync(base, { recursive: true, encoding: "utf8" })) {
       if (WEB_BUNDLES.includes(name)) files.set(`${output}/${name}`, readFileSync(join(base, name)));
-      if (!name.endsWith(".js") || DEVELOPMENT.test(name) || UNUSED_BUNDLES.includes(name)) continue;
+      if (!/\.c?js$/.test(name) || DEVELOPMENT.test(name) || UNUSED_BUNDLES.includes(name)) continue;
       if (output === "dist" && !existsSync(join(root, folder, "src", name.replace(/\.js$/, ".ts")))) {
         if (!existsSync(join(root, folder, "src", name))) continue;
       }

@@ -19,6 +19,7 @@ const NEEDS_REGISTRY = [
   "e2e/packages.test.ts",
   "e2e/release.test.ts",
   "e2e/releases.test.ts",
+  "e2e/toolchains/toolchains.test.ts",
   "e2e/upgrade.test.ts",
 ];
 /** These assert response times, so nothing runs beside them. */

@@ -1,4 +1,5 @@
 /** Checks a certificate that an issuer has signed, before it may replace a working one. */
+import { PARTIAL_CHAIN_LEVEL, needsLevel } from "@rhea/proto";
 import { intermediatesPem } from "./authority.js";
 import { readAdditionalCas, readCertificates, withAncestors } from "./ca-bundle.js";
 import type { CertificateInput, DesiredLeaf, IssuedCertificate } from "./input.js";
@@ -14,11 +15,15 @@ interface Answer {
   readonly keyPem: string;
 }
 
-/** A string says why the certificate cannot be used, as a sentence about "it". */
+/**
+ * A string says why the certificate cannot be used, as a sentence about "it". `featureLevel` is the cluster's, if it
+ * has one yet.
+ */
 export async function readIssued(
   { certPem, caPem, keyPem }: Answer,
   wanted: DesiredLeaf,
   { nowMs, policy, additionalCas }: Pick<CertificateInput, "nowMs" | "policy" | "additionalCas">,
+  featureLevel = Infinity,
 ): Promise<IssuedCertificate | string> {
   const all = readCertificates(`${certPem}\n${caPem}`);
   if (typeof all === "string") return `it ${all}`;
@@ -34,6 +39,8 @@ export async function readIssued(
   const signer = known.find((each) => isSignedBy(leaf, each));
   if (signer === undefined) return `it came without the CA ${info.issuer}: add that to tls.additionalCAs`;
   const ca = { certificates: withAncestors([signer, ...known]), info: describe(signer), keyPem: undefined };
+  if (featureLevel < PARTIAL_CHAIN_LEVEL && !ca.certificates.some((each) => describe(each).isSelfSigned))
+    return `it came without its root, and ${needsLevel("that", PARTIAL_CHAIN_LEVEL, featureLevel)}`;
   const pair = { certPem: leaf + intermediatesPem(ca), keyPem };
   const roles = wanted.usages === "both" ? (["server", "client"] as const) : [wanted.usages];
   const error = await verificationError(pair, ca.certificates.join(""), roles);

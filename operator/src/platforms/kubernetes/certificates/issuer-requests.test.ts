@@ -156,6 +156,21 @@ describe("tls.issuerRef @slow", function () {
       assert.ok(read(STORE)["tls.key"]);
     });
 
+  it("takes an intermediate without its root only once all members can", async () => {
+    const ca = await newCa("rootless");
+    const x509 = await import("@peculiar/x509");
+    const { subjectName: subject, publicKey, extensions, notBefore, notAfter } = new x509.X509Certificate(ca.certPem);
+    const { privateKey: signingKey } = await webcrypto.subtle.generateKey(ALGORITHM, false, ["sign", "verify"]);
+    const fields = { subject, publicKey, extensions, notBefore, notAfter, signingKey, signingAlgorithm: ALGORITHM };
+    const signed = await x509.X509CertificateGenerator.create({ ...fields, issuer: "CN=root" }, webcrypto);
+    const { step, steps, sync, read } = await makeCluster({ ca: { ...ca, certPem: `${signed.toString("pem")}\n` } });
+    await step();
+    const { blocked } = await sync(10_000, { observed: { view: { featureLevel: 11, config: {}, stores: [] } } });
+    assert.match(blocked[0]?.reason ?? "", /without its root, and that needs feature level 12/);
+    assert.equal(await steps(3, 10_000), "");
+    assert.match(read(STORE)["ca.crt"]!, /^# rhea: issuer\n/);
+  });
+
   it("reports that cert-manager is missing", async () => {
     const { fixture, sync } = await makeCluster();
     const create = () => Promise.reject(new RheaError("KUBE_NOT_FOUND", "the server could not find the resource"));

@@ -24,7 +24,7 @@ const TIMEOUT_MS = 2_000;
 const PATIENCE_MS = 10_000;
 const RETRY = { firstMs: 5_000, maxMs: 300_000 } as const;
 
-type Context = Pick<ReconcileContext, "deps" | "objects" | "reconcilerState" | "times">;
+type Context = Pick<ReconcileContext, "deps" | "objects" | "observed" | "reconcilerState" | "times">;
 type Input = Pick<
   CertificateInput,
   "nowMs" | "policy" | "additionalCas" | "wanted" | "rotateCa" | "rotateCertificates"
@@ -144,7 +144,8 @@ async function readAnswers(
     else if (progress.kind === "pending" && context.times.nowMs - state.atMs >= PATIENCE_MS)
       request.problem = progress.why;
     if (progress.kind !== "issued") continue;
-    const certificate = await readIssued({ ...progress, keyPem: state.keyPem }, leaf, input);
+    const answer = { ...progress, keyPem: state.keyPem };
+    const certificate = await readIssued(answer, leaf, input, context.observed.view?.featureLevel);
     if (typeof certificate === "string") {
       fail(context, request, `the answer is unusable, because ${certificate}`);
       continue;

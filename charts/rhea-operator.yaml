@@ -4715,4 +4715,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 82b4f5f8e9fd8ceb0d921e46668281b671a996d4a7d07c575bcf3676826908a9
+# checksum: 05c43fe4257963eb0a46a1ca9cbd6dc7807893ed41f816d26e92b6acfd2add36

@@ -27,12 +27,13 @@ const WEB_BUNDLES = ["web/main.js", "web/main.css"];
 
 /**
  * @param {string} root a built checkout
+ * @param {string} [architecture] of the native modules, as Node names it
  * @returns {{ dependencies: Entries, programs: Entries, native: string[], launchers: { name: string, main: string }[] }}
  *   `native`: the installed native modules that are in the layer; `launchers`: each program, and its module in the
  *   image
  * @throws {Error} if a program has no build, or a package is not installed
  */
-export function appLayers(root) {
+export function appLayers(root, architecture = process.arch) {
   const lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
   const programs = PROGRAMS.filter(({ folder, main }) => existsSync(join(root, folder, "src", `${main}.ts`)));
   for (const { name } of PROGRAMS.filter((program) => !programs.includes(program))) {
@@ -49,7 +50,7 @@ export function appLayers(root) {
   const roots = [...new Set(programs.map(({ folder }) => folder))];
   for (const place of neededPackages(lock, roots)) {
     if (place.includes("node_modules/")) {
-      for (const [path, data] of packageFiles(root, place)) {
+      for (const [path, data] of packageFiles(root, place, `linux-${architecture}`)) {
         dependencies.set(`${APP}/${place}/${path}`, { type: "file", mode: 0o644, data });
         if (path.endsWith(".node")) native.push(join(root, place, path));
       }

@@ -10,7 +10,8 @@ import { tar } from "./tar.mjs";
  */
 
 const OCI = "application/vnd.oci.image";
-const ARCHITECTURES = new Map([
+/** The supported architectures, from Node's name to that of images. */
+export const ARCHITECTURES = new Map([
   ["x64", "amd64"],
   ["arm64", "arm64"],
 ]);

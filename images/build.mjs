@@ -8,7 +8,8 @@ import { SetupError } from "../scripts/setup/setup-error.mjs";
 import { appLayers } from "./app-layers.mjs";
 import { writeArchive } from "./archive.mjs";
 import { chooseNode } from "./choose-node.mjs";
-import { CA_BUNDLE, nodeLayer, USER } from "./node-layer.mjs";
+import { CONFIG } from "./config.mjs";
+import { nodeLayer } from "./node-layer.mjs";
 import { PINNED_VERSION } from "./pinned-node.mjs";
 import { builtRevision, git } from "./revision.mjs";
 import { billOfMaterials } from "./sbom.mjs";
@@ -65,15 +66,7 @@ async function buildImage(root, node, { version, revision, created, name, out, f
   const { description, license, repository } = JSON.parse(readFileSync(resolve(root, "package.json"), "utf8"));
   const label = "org.opencontainers.image";
   const config = {
-    User: `${USER}:${USER}`,
-    Env: [
-      "PATH=/usr/local/bin",
-      "NODE_ENV=production",
-      `SSL_CERT_FILE=/${CA_BUNDLE}`, // OpenSSL's default path depends on who built Node
-      "UV_THREADPOOL_SIZE=16",
-      "GLIBC_TUNABLES=glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
-    ],
-    WorkingDir: "/",
+    ...CONFIG,
     Labels: {
       [`${label}.title`]: "rhea",
       [`${label}.description`]: description,
@@ -107,7 +100,7 @@ if (help) {
   process.exit(0);
 }
 if (process.platform !== "linux")
-  refuse("the image contains this machine's C library, so it needs Linux: use images/Dockerfile");
+  refuse("the image contains this machine's C library, so it needs Linux: run `docker build .` instead");
 if (format !== "docker" && format !== "oci") refuse(`--format ${format}: docker or oci is needed`);
 if (node === "") refuse("--node needs the path of a Node executable");
 const commit = git(ROOT, ["rev-parse", "--verify", "--quiet", `${rev ?? "HEAD"}^{commit}`]);

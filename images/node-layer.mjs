@@ -11,6 +11,14 @@ export const USER = 65532;
 export const NODE = "usr/local/bin/node";
 /** Where the image has the builder's CA certificates. */
 export const CA_BUNDLE = "etc/ssl/certs/ca-certificates.crt";
+/**
+ * The mount points of the data and the log.
+ *
+ * @type {ReadonlyMap<string, import("./tar.mjs").Entry>}
+ */
+export const VOLUMES = new Map(
+  ["var/lib/rhea", "var/lib/rhea-log"].map((folder) => [folder, { type: "directory", mode: 0o750, owner: USER }]),
+);
 
 const CERTIFICATES = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
 /** Opened by glibc itself where they are separate (before 2.34), so ldd does not name them. */
@@ -41,10 +49,7 @@ export function nodeLayer(node, nativeModules) {
   const certificates = CERTIFICATES.find((path) => existsSync(path));
   if (certificates !== undefined) add(CA_BUNDLE, certificates);
   entries.set("tmp", { type: "directory", mode: 0o1777 });
-  for (const folder of ["var/lib/rhea", "var/lib/rhea-log"]) {
-    entries.set(folder, { type: "directory", mode: 0o750, owner: USER });
-  }
-  return entries;
+  return new Map([...entries, ...VOLUMES]);
 }
 
 /**
@@ -72,8 +77,7 @@ function placeLibraries(node, nativeModules) {
  */
 function librariesOf(file) {
   const { stdout, error } = spawnSync("ldd", [file], { encoding: "utf8" });
-  if (error)
-    throw new Error(`ldd cannot be run: ${error.message}: install it (Debian: libc-bin), or use images/Dockerfile`);
+  if (error) throw new Error(`ldd cannot be run: ${error.message}: install it (Debian: libc-bin), or use docker build`);
   const absent = /^\s*(\S+) => not found/m.exec(stdout);
   if (absent !== null) throw new Error(`${file} needs ${String(absent[1])}, which this machine does not have`);
   const lines = stdout.matchAll(/^\s*(?:(\S+) => )?(\/.+) \(0x/gm);

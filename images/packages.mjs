@@ -87,9 +87,10 @@ function find(lock, from, name) {
  *
  * @param {string} root
  * @param {string} place as {@link neededPackages} returns it
+ * @param {string} [platform] of the native modules, such as `linux-arm64`
  * @returns {Map<string, Buffer>} by path inside the package; empty where there is no code (type declarations)
  */
-export function packageFiles(root, place) {
+export function packageFiles(root, place, platform = `${process.platform}-${process.arch}`) {
   const folder = realpathSync(join(root, place));
   const name = place.slice(place.lastIndexOf("node_modules/") + "node_modules/".length);
   const leftOut = LEFT_OUT[name] ?? [];
@@ -101,7 +102,8 @@ export function packageFiles(root, place) {
       if (entry.isDirectory()) {
         const isLeftOut = entry.name === "node_modules" || (prefix === "" && TOP_FOLDERS_LEFT_OUT.has(entry.name));
         if (!isLeftOut && !leftOut.includes(`${path}/`)) visit(`${path}/`);
-      } else if (KEPT.test(entry.name) && isForThisPlatform(path)) files.set(path, readFileSync(join(folder, path)));
+      } else if (KEPT.test(entry.name) && isForPlatform(path, platform))
+        files.set(path, readFileSync(join(folder, path)));
     }
   };
   visit("");
@@ -109,9 +111,12 @@ export function packageFiles(root, place) {
   return hasCode ? files : new Map();
 }
 
-/** @param {string} path */
-function isForThisPlatform(path) {
+/**
+ * @param {string} path
+ * @param {string} platform
+ */
+function isForPlatform(path, platform) {
   const prebuild = PREBUILDS.exec(path);
   if (prebuild === null) return true;
-  return prebuild[1] === `${process.platform}-${process.arch}` && !/musl|electron/.test(path);
+  return prebuild[1] === platform && !/musl|electron/.test(path);
 }

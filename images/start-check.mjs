@@ -1,11 +1,12 @@
 // Checks that an image's programs start from the image's files alone, without a container engine.
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { APP } from "./app-layers.mjs";
 import { NAME_A_NODE } from "./choose-node.mjs";
 import { NODE, USER } from "./node-layer.mjs";
+import { unpack } from "./unpack.mjs";
 
 /** Commands that take a root directory and a program: for root, and for a user who may create user namespaces. */
 const CHROOTS = [
@@ -87,23 +88,4 @@ function loaderCommand(entries, root) {
   const loader = paths.find((path) => /\/ld[^/]*\.so\.\d+$/.test(path));
   const libc = paths.find((path) => path.endsWith("/libc.so.6"));
   return loader && libc ? [join(root, loader), "--library-path", join(root, dirname(libc))] : [];
-}
-
-/**
- * @param {Entries} entries
- * @param {string} root
- */
-function unpack(entries, root) {
-  const umask = process.umask(0);
-  try {
-    for (const [name, entry] of entries) {
-      const path = join(root, name);
-      mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-      if (entry.type === "file") writeFileSync(path, entry.data, { mode: entry.mode });
-      else if (entry.type === "link") symlinkSync(entry.target, path);
-      else mkdirSync(path, { recursive: true, mode: entry.mode });
-    }
-  } finally {
-    process.umask(umask);
-  }
 }

@@ -4,8 +4,7 @@ import { MEMBER_ENVIRONMENT, memberEnvironmentOn } from "./member-environment.js
 
 describe("a member's environment", () => {
   for (const [file, names] of [
-    ["images/Dockerfile", ["GLIBC_TUNABLES", "UV_THREADPOOL_SIZE"]],
-    ["images/build.mjs", ["GLIBC_TUNABLES", "UV_THREADPOOL_SIZE"]],
+    ["images/config.mjs", ["GLIBC_TUNABLES", "UV_THREADPOOL_SIZE"]],
     ["scripts/launch.mjs", ["GLIBC_TUNABLES"]],
   ] as const) {
     it(`is the same in ${file}, which cannot import it`, () => {

@@ -1,0 +1,29 @@
+# Builds the image for amd64 or arm64, on either and without emulation. See images/README.md.
+ARG NODE_IMAGE=docker.io/library/node:24.16.0-bookworm-slim
+ARG BASE_IMAGE=gcr.io/distroless/cc-debian13
+
+# Docker's legacy builder sets no BUILDPLATFORM or TARGETARCH.
+FROM --platform=${BUILDPLATFORM:-linux} ${NODE_IMAGE} AS build
+ARG NPM_CONFIG_REGISTRY
+WORKDIR /src
+COPY . .
+RUN ["node", "scripts/setup.mjs", "--product"]
+ARG TARGETARCH
+RUN ["node", "images/write-layers.mjs", "/out"]
+
+FROM ${NODE_IMAGE} AS node
+
+FROM ${BASE_IMAGE}
+COPY --from=node /usr/local/bin/node /usr/local/bin/node
+COPY --from=node /usr/local/LICENSE /usr/share/doc/nodejs/LICENSE
+COPY --from=build --chown=65532:65532 /out/volumes/var/lib/ /var/lib/
+COPY --from=build /out/dependencies/ /
+COPY --from=build /out/programs/ /
+USER 65532:65532
+WORKDIR /
+ENV PATH=/usr/local/bin
+ENV NODE_ENV=production
+ENV SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt
+ENV UV_THREADPOOL_SIZE=16
+ENV GLIBC_TUNABLES=glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608
+LABEL org.opencontainers.image.title=rhea org.opencontainers.image.licenses=Apache-2.0

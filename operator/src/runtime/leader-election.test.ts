@@ -67,6 +67,24 @@ describe("leader election", () => {
     assert.match(leases.lease.spec.renewTime ?? "", /^2023-11-14T22:14:20\.000000Z$/);
   });
 
+  for (const fault of ["down", "hang"] as const)
+    it(`tells whether it has ever seen the lease, and names the chart's value until then (${fault})`, async () => {
+      const hints: unknown[] = [];
+      const a = candidate("a", {
+        logger: { ...silentLogger, log: (_level, _text, fields) => hints.push(fields?.["hint"]) },
+      });
+      a.fault = fault;
+      a.election.start();
+      await time.advance(10_000);
+      assert.equal(a.election.hasSeenLease(), false);
+      assert.match(String(hints.at(-1)), /networkPolicy.egress.enabled/);
+      a.fault = "none";
+      await time.advance(10_000);
+      a.fault = fault;
+      await time.advance(30_000);
+      assert.deepEqual([a.election.hasSeenLease(), hints.at(-1)], [true, undefined]);
+    });
+
   it("takes over 15 s after it last saw the record change, whatever the clocks say", async () => {
     const a = candidate("a");
     a.election.start();

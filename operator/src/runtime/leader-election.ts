@@ -41,6 +41,7 @@ export class LeaderElection {
   #running: Promise<void> | undefined;
   /** The record last seen, and when it was seen to change. */
   #observed: { readonly lease: Lease; readonly record: string; readonly atMs: number } | undefined;
+  #hasSeenLease = false;
   /** Set while leading. */
   #leadership: { renewedAtMs: number; deadline: TimerHandle } | undefined;
   /** The last `onStoppedLeading` call, which must finish before leading again. */
@@ -66,6 +67,11 @@ export class LeaderElection {
     );
   }
 
+  /** Whether the API server has ever returned the lease. Until then, this process can neither lead nor take over. */
+  hasSeenLease(): boolean {
+    return this.#hasSeenLease;
+  }
+
   /** Stops leading and releases the lease. */
   async close(): Promise<void> {
     const wasLeading = this.#leadership !== undefined;
@@ -78,6 +84,7 @@ export class LeaderElection {
 
   #observe(lease: Lease): void {
     const record = JSON.stringify(lease.spec ?? {});
+    this.#hasSeenLease = true;
     this.#observed = {
       lease,
       record,
@@ -186,10 +193,12 @@ export class LeaderElection {
       if (this.#lifetime.signal.aborted) return;
       const error = RheaError.from(thrown);
       const level = error.code === "KUBE_CONFLICT" || error.code === "ALREADY_EXISTS" ? "info" : "warn";
+      const isCutOff = !this.#hasSeenLease && (error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED");
       logger.log(level, "leader election: could not acquire or renew the lease", {
         lease: this.#key.name,
         code: error.code,
         error: error.message,
+        ...(isCutOff ? { hint: "if the namespace denies egress, set the chart's networkPolicy.egress.enabled" } : {}),
       });
     }
   }

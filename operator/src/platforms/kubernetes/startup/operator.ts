@@ -99,7 +99,8 @@ export function startOperator(options: OperatorOptions): Operator {
   let closing: Promise<void> | undefined;
   return {
     isLeader: () => election.isLeader(),
-    readinessProblem: () => readinessProblem(controllers),
+    readinessProblem: () =>
+      election.hasSeenLease() ? readinessProblem(controllers) : "the Lease has not been read from the API server yet",
     close() {
       closing ??= (async () => {
         await election.close();

@@ -31,6 +31,15 @@ spec:
       ports:
         - protocol: TCP
           port: http
+        # Istio's ambient mode and Linkerd
+        - { protocol: TCP, port: 15008 }
+        - { protocol: TCP, port: 4143 }
+    # The kubelet's probes in Istio's ambient mode
+    - from:
+        - ipBlock: { cidr: 169.254.7.127/32 }
+        - ipBlock: { cidr: "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128" }
+      ports:
+        - { protocol: TCP, port: http }
 ---
 # Source: rhea/templates/serviceaccount.yaml
 apiVersion: v1
@@ -1344,6 +1353,101 @@ spec:
               networkPolicy:
                 description: NetworkPolicySpec controls network access to the pods.
                 properties:
+                  backupEgress:
+                    description: What backup and restore pods may reach besides the
+                      cluster and DNS. If unset, any address if they use S3 or a podTemplate,
+                      and otherwise none.
+                    items:
+                      description: EgressRule allows connections, as in a NetworkPolicy.
+                      properties:
+                        ports:
+                          description: Destination ports. If unset, all ports.
+                          items:
+                            description: EgressPort is a port of the destination.
+                              Behind a Service, it is the pod's port.
+                            properties:
+                              port:
+                                description: Port number.
+                                format: int32
+                                maximum: 65535
+                                minimum: 1
+                                type: integer
+                              protocol:
+                                description: The protocol. If unset, TCP.
+                                enum:
+                                - TCP
+                                - UDP
+                                type: string
+                            required:
+                            - port
+                            type: object
+                          maxItems: 20
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        to:
+                          description: Destinations. If unset, all addresses.
+                          items:
+                            description: EgressPeer is either an ipBlock, or the pods
+                              that the selectors match.
+                            minProperties: 1
+                            properties:
+                              ipBlock:
+                                description: IpBlock is a range of addresses.
+                                properties:
+                                  cidr:
+                                    description: The range, such as 192.0.2.0/24.
+                                    maxLength: 49
+                                    pattern: ^[0-9A-Fa-f:.]+/[0-9]{1,3}$
+                                    type: string
+                                  except:
+                                    description: Ranges within it to leave out.
+                                    items:
+                                      maxLength: 49
+                                      pattern: ^[0-9A-Fa-f:.]+/[0-9]{1,3}$
+                                      type: string
+                                    maxItems: 20
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - cidr
+                                type: object
+                              namespaceSelector:
+                                description: NamespaceSelector selects the pods' namespaces.
+                                  If unset, the cluster's own.
+                                properties:
+                                  matchLabels:
+                                    additionalProperties:
+                                      maxLength: 63
+                                      type: string
+                                    description: Labels a namespace must have. If
+                                      unset, all namespaces match.
+                                    maxProperties: 20
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                type: object
+                              podSelector:
+                                description: PodSelector selects pods. If unset, all
+                                  pods of the namespaces.
+                                properties:
+                                  matchLabels:
+                                    additionalProperties:
+                                      maxLength: 63
+                                      type: string
+                                    description: Labels a pod must have.
+                                    maxProperties: 20
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                type: object
+                            type: object
+                          maxItems: 200
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      type: object
+                    maxItems: 20
+                    type: array
+                    x-kubernetes-list-type: atomic
                   clientNamespaceSelector:
                     description: NamespaceSelector selects the namespaces that clients
                       may connect from. Defaults to all namespaces. Clients still
@@ -1363,6 +1467,20 @@ spec:
                     description: Whether to create a NetworkPolicy for the cluster's
                       pods. Defaults to true.
                     type: boolean
+                  metricsNamespaceSelector:
+                    description: NamespaceSelector selects the namespaces that may
+                      read metrics and status pages. If unset, every address may.
+                    properties:
+                      matchLabels:
+                        additionalProperties:
+                          maxLength: 63
+                          type: string
+                        description: Labels a namespace must have. If unset, all namespaces
+                          match.
+                        maxProperties: 20
+                        type: object
+                        x-kubernetes-map-type: atomic
+                    type: object
                 type: object
               pause:
                 description: PauseSpec gives a pause an end time and a reason. Requires
@@ -4715,4 +4833,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 05c43fe4257963eb0a46a1ca9cbd6dc7807893ed41f816d26e92b6acfd2add36
+# checksum: 7842bb3b5ed4e7407a10bde2d2e5b6391991a87cfd5a92aee72fe6777eb49cad

@@ -1129,7 +1129,7 @@ spec:
                     clientNamespaceSelector:
                       description: NamespaceSelector selects the namespaces that clients may connect from. Defaults to all namespaces. Clients still need a certificate.
                       type: object
-                      properties:
+                      properties: &namespace-selector
                         matchLabels:
                           description: Labels a namespace must have. If unset, all namespaces match.
                           type: object
@@ -1138,6 +1138,86 @@ spec:
                           additionalProperties:
                             type: string
                             maxLength: 63
+                    metricsNamespaceSelector:
+                      description: NamespaceSelector selects the namespaces that may read metrics and status pages. If unset, every address may.
+                      type: object
+                      properties: *namespace-selector
+                    backupEgress:
+                      description: What backup and restore pods may reach besides the cluster and DNS. If unset, any address if they use S3 or a podTemplate, and otherwise none.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 20
+                      items:
+                        description: EgressRule allows connections, as in a NetworkPolicy.
+                        type: object
+                        properties:
+                          to:
+                            description: Destinations. If unset, all addresses.
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            minItems: 1
+                            maxItems: 200
+                            items:
+                              description: EgressPeer is either an ipBlock, or the pods that the selectors match.
+                              type: object
+                              minProperties: 1
+                              properties:
+                                ipBlock:
+                                  description: IpBlock is a range of addresses.
+                                  type: object
+                                  required: [cidr]
+                                  properties:
+                                    cidr:
+                                      description: The range, such as 192.0.2.0/24.
+                                      type: string
+                                      maxLength: 49
+                                      pattern: &cidr "^[0-9A-Fa-f:.]+/[0-9]{1,3}$"
+                                    except:
+                                      description: Ranges within it to leave out.
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                      maxItems: 20
+                                      items:
+                                        type: string
+                                        maxLength: 49
+                                        pattern: *cidr
+                                namespaceSelector:
+                                  description: NamespaceSelector selects the pods' namespaces. If unset, the cluster's own.
+                                  type: object
+                                  properties: *namespace-selector
+                                podSelector:
+                                  description: PodSelector selects pods. If unset, all pods of the namespaces.
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      description: Labels a pod must have.
+                                      type: object
+                                      x-kubernetes-map-type: atomic
+                                      maxProperties: 20
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 63
+                          ports:
+                            description: Destination ports. If unset, all ports.
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            minItems: 1
+                            maxItems: 20
+                            items:
+                              description: EgressPort is a port of the destination. Behind a Service, it is the pod's port.
+                              type: object
+                              required: [port]
+                              properties:
+                                port:
+                                  description: Port number.
+                                  type: integer
+                                  format: int32
+                                  minimum: 1
+                                  maximum: 65535
+                                protocol:
+                                  description: The protocol. If unset, TCP.
+                                  type: string
+                                  enum: [TCP, UDP]
                 backup:
                   description: BackupSpec turns on continuous backup. Changing it restarts only the backup agent.
                   type: object

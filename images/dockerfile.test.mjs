@@ -18,7 +18,7 @@ const DOCKERFILE = readFileSync(join(ROOT, "Dockerfile"), "utf8");
 const LIMITS = ["--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];
 const OTHER = process.arch === "x64" ? "arm64" : "x64";
 
-const file = (/** @type {string | Buffer} */ data, mode = 0o644) =>
+const file = (/** @type {string | Uint8Array} */ data, mode = 0o644) =>
   /** @type {Entry} */ ({ type: "file", mode, data: Buffer.from(data) });
 const run = (/** @type {string} */ program, /** @type {string[]} */ ...args) =>
   execFileSync(program, args, { cwd: ROOT, encoding: "utf8", stdio: "pipe", maxBuffer: 2 ** 26 }).trim();

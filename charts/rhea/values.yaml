@@ -125,11 +125,20 @@ crds:
 podDisruptionBudget:
   enabled: true
 
-# Allows ingress to the operator pod only on its probe and metrics port.
+# Allows ingress to the operator pod only on its probe and metrics port. See docs/operating/network.md.
 networkPolicy:
   enabled: true
   # Labels of the namespaces that may scrape metrics; empty means all. Network plugins allow probes, which come from the node.
   metricsNamespaceLabels: {}
+  # For a namespace that denies egress by default: allows DNS, the API server and the clusters' pods, and nothing else.
+  egress:
+    enabled: false
+    # The API server's addresses and ports behind its Service: kubectl -n default get endpointslice kubernetes
+    # Empty means any address, and the ports 443, 6443, 8443 and 16443.
+    apiServerCIDRs: []
+    apiServerPorts: []
+    # Further egress rules, as in a NetworkPolicy.
+    extraRules: []
 
 metrics:
   # Service for the operator's metrics.

@@ -205,6 +205,15 @@ spec:
     clientNamespaceSelector:
       matchLabels:
         rhea-clients: "true"
+    metricsNamespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: monitoring
+    backupEgress:
+      - to:
+          - ipBlock: { cidr: 192.0.2.0/24, except: [192.0.2.128/25] }
+          - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: storage } }
+            podSelector: { matchLabels: { app: minio } }
+        ports: [{ port: 443, protocol: TCP }]
   backup:
     destination:
       s3: # or directory: { path: demo, claimName: backups }

@@ -17,6 +17,7 @@ export type { Checksum, Load, LoadOptions, LoadResult } from "./load.js";
 export {
   addNodes,
   hasNodeControl,
+  HOST_ADDRESS,
   healNode,
   killContainer,
   needsNodes,
@@ -31,6 +32,7 @@ export {
   crashOperator,
   installOperator,
   killOperator,
+  OPERATOR_NAMESPACE,
   operatorPods,
   operatorReady,
   startOperatorKiller,
@@ -43,6 +45,7 @@ export { certificateIn, endOverlap, secretTexts, untilServed } from "./certifica
 export { startFlux, type Flux } from "./flux.js";
 export { startGitServer, type GitServer } from "./git-server.js";
 export { startS3, type S3Server } from "./s3.js";
+export { DEFAULT_DENY, untilReaches, type Targets } from "./network.js";
 export { note } from "./notes.js";
 export { connectEtcd, etcdEnableAuth, etcdGet, etcdPut, keyspaceFiles } from "./keyspace.js";
 export type { KeyspaceFiles } from "./keyspace.js";

@@ -23,7 +23,7 @@ const CHART = fileURLToPath(new URL("../../../charts/rhea", import.meta.url));
  */
 export async function installOperator(
   values: Readonly<Record<string, string>> = {},
-  { chart = CHART, image: wanted = image(), reusesValues = false } = {},
+  { chart = CHART, image: wanted = image(), reusesValues = false, valuesFile = "" } = {},
 ): Promise<void> {
   if (!existsSync(CHART)) throw new Error(`${CHART} does not exist: this version cannot be installed on Kubernetes`);
   const [, repository = "", tag = ""] = /^(.+):([^:/]+)$/.exec(wanted) ?? [];
@@ -31,6 +31,7 @@ export async function installOperator(
   const command = [
     ...["upgrade", "--install", RELEASE, chart, "--namespace", OPERATOR_NAMESPACE, "--create-namespace"],
     ...["--wait", "--timeout", "120s", ...(reusesValues ? ["--reuse-values"] : [])],
+    ...(valuesFile === "" ? [] : ["--values", valuesFile]),
     ...settings.flatMap(([key, value]) => ["--set-string", `${key}=${value}`]),
   ];
   const started = performance.now();

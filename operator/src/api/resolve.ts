@@ -161,6 +161,7 @@ export interface DesiredCluster {
   readonly networkPolicy: {
     readonly isEnabled: boolean;
     readonly clientNamespaceLabels?: Readonly<Record<string, string>>;
+    readonly metricsNamespaceLabels?: Readonly<Record<string, string>>;
   };
 }
 
@@ -193,11 +194,10 @@ export function resolveCluster(
   generation: number,
   { defaultImage }: ResolveOptions = {},
 ): DesiredCluster {
-  const { stores, pd = {}, regions = {}, failover = {}, config = {}, tls = {}, networkPolicy = {} } = cluster.spec;
+  const { stores, pd = {}, regions = {}, failover = {}, config = {}, tls = {} } = cluster.spec;
   const { image = imageOf(cluster.spec.version, defaultImage), pause } = cluster.spec;
   const { autoscale } = stores;
   const { replicas: regionReplicas = 3, learners: regionLearners = 0 } = regions;
-  const clientNamespaceLabels = networkPolicy.clientNamespaceSelector?.matchLabels;
   return {
     name: cluster.metadata?.name ?? "",
     generation,
@@ -247,10 +247,16 @@ export function resolveCluster(
     ...(cluster.spec.etcd?.enabled === true ? { etcd: etcdOf(cluster.spec) } : {}),
     procedures: cluster.spec.procedures ?? {},
     plugins: cluster.spec.plugins ?? {},
-    networkPolicy: {
-      isEnabled: networkPolicy.enabled ?? true,
-      ...(clientNamespaceLabels === undefined ? {} : { clientNamespaceLabels }),
-    },
+    networkPolicy: networkPolicyOf(cluster.spec),
+  };
+}
+
+function networkPolicyOf({ networkPolicy = {} }: RheaCluster["spec"]): DesiredCluster["networkPolicy"] {
+  const { enabled = true, clientNamespaceSelector: clients, metricsNamespaceSelector: metrics } = networkPolicy;
+  return {
+    isEnabled: enabled,
+    ...(clients?.matchLabels === undefined ? {} : { clientNamespaceLabels: clients.matchLabels }),
+    ...(metrics === undefined ? {} : { metricsNamespaceLabels: metrics.matchLabels ?? {} }),
   };
 }
 

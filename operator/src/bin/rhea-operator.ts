@@ -58,6 +58,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     settings: {
       defaultImage: options.defaultImage,
       clusterDomain: options.clusterDomain,
+      namespace: process.env["POD_NAMESPACE"] || undefined,
       tokenReviewBinding: options.tokenReviewBinding,
     },
     namespaces: options.watchNamespaces,

@@ -1,8 +1,12 @@
-/** Builds the NetworkPolicies of a cluster, its backup pods and its gateway. */
-import type { DesiredCluster, DesiredEtcd } from "../api/index.js";
+/** Builds the NetworkPolicies of a cluster, its backup pods and its gateway. docs/operating/network.md lists them. */
+import type { DesiredCluster, DesiredEtcd, RheaClusterSpec } from "../api/index.js";
 import type { NetworkPolicy } from "../kube/index.js";
 import { etcdPorts } from "./etcd-ports.js";
 import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Workload } from "./identity.js";
+
+type Labels = Readonly<Record<string, string>>;
+type IngressRule = NonNullable<NonNullable<NetworkPolicy["spec"]>["ingress"]>[number];
+type Peers = NonNullable<IngressRule["from"]>;
 
 /**
  * OpenShift's DNS uses 5353. The policy selects DNS by port, because the resolver's location varies between clusters.
@@ -13,16 +17,35 @@ const DNS_PORTS = [53, 5353];
  * MicroK8s'.
  */
 const API_SERVER_PORTS = [443, 6443, 8443, 16443];
+/** Between meshed pods, a policy sees only these ports: Istio's in ambient mode, and Linkerd's. */
+const MESH_PORTS = [15008, 4143];
+/** Istio's ambient mode gives the kubelet's probes these source addresses. */
+const AMBIENT_PROBES = ["169.254.7.127/32", "fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128"];
+const NAMESPACE_NAME = "kubernetes.io/metadata.name";
 
 const tcp = (port: number) => ({ protocol: "TCP", port });
-const namespaces = (labels: Readonly<Record<string, string>> | undefined) => ({
+const namespaces = (labels: Labels | undefined) => ({
   namespaceSelector: labels === undefined ? {} : { matchLabels: { ...labels } },
 });
+const podsOf = (name: string, component: Workload) => ({
+  podSelector: { matchLabels: selectorOf({ name }, component) },
+});
+const withMesh = (ports: readonly number[]) => [...ports, ...MESH_PORTS].map(tcp);
+const admit = (from: Peers, ports: readonly number[]): IngressRule => ({ from, ports: withMesh(ports) });
+/** Omits the mesh's ports, which lead to every port of a pod, and so would void the other rules. */
+const admitAll = (ports: readonly number[]): IngressRule => ({ ports: ports.map(tcp) });
+
+export interface NetworkPolicyOptions {
+  /** Labels of the namespaces that may read metrics. Absent: every address may. */
+  readonly metricsNamespaceLabels?: Labels | undefined;
+  /** Absent: a pod with the operator's label is admitted from any namespace. */
+  readonly operatorNamespace?: string | undefined;
+}
 
 /**
- * Builds a cluster's NetworkPolicy. Ingress: its own pods on the raft ports, clients and the operator on the gRPC
- * ports, and anyone on the read-only status ports. Egress: its own pods, DNS, and the PD of another cluster if it uses
- * that.
+ * Builds a cluster's NetworkPolicy, which selects all its pods. Ingress: its own pods on the raft ports, clients and
+ * the operator on the gRPC ports, and readers of metrics on the status ports. Egress: its own pods, DNS, and the PD of
+ * another cluster if it uses that.
  *
  * @param clientNamespaceLabels labels of the namespaces whose pods are clients; absent: all namespaces
  * @param guests names of the clusters that use this one's PD
@@ -30,29 +53,19 @@ const namespaces = (labels: Readonly<Record<string, string>> | undefined) => ({
  */
 export function buildNetworkPolicy(
   cluster: ClusterIdentity,
-  clientNamespaceLabels: Readonly<Record<string, string>> | undefined,
+  clientNamespaceLabels: Labels | undefined,
   guests: readonly string[] = [],
   etcd?: DesiredEtcd,
+  { metricsNamespaceLabels, operatorNamespace }: NetworkPolicyOptions = {},
 ): NetworkPolicy {
-  const clientPorts = [tcp(PORTS.pd), tcp(PORTS.store)];
-  const ownPorts = [...clientPorts, tcp(PORTS.pdRaft), tcp(PORTS.storeRaft)];
+  const clientPorts = [PORTS.pd, PORTS.store];
+  const ownPorts = [...clientPorts, PORTS.pdRaft, PORTS.storeRaft];
   const ownPods = { podSelector: { matchLabels: selectorOf(cluster) } };
   const operator = {
-    namespaceSelector: {},
+    ...namespaces(operatorNamespace === undefined ? undefined : { [NAMESPACE_NAME]: operatorNamespace }),
     podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } },
   };
-  const podsOf = (name: string, component: Workload) => ({
-    podSelector: { matchLabels: selectorOf({ name }, component) },
-  });
-  // Clients of a load balancer or node port are in no namespace. An empty list admits every source.
-  const isEtcdOpen = (etcd?.service?.type ?? "ClusterIP") !== "ClusterIP" && etcd?.clientNamespaceLabels === undefined;
-  const etcdClients = isEtcdOpen
-    ? []
-    : [
-        namespaces(etcd?.clientNamespaceLabels),
-        ...tenantPeers(etcd),
-        ...(etcd?.clientNamespaceLabels === undefined ? [] : [operator]),
-      ];
+  const guestPods = guests.flatMap((name) => [podsOf(name, "store"), podsOf(name, "backup"), podsOf(name, "gateway")]);
   const { pdCluster } = cluster;
   return {
     apiVersion: "networking.k8s.io/v1",
@@ -62,40 +75,61 @@ export function buildNetworkPolicy(
       ...ownPods,
       policyTypes: ["Ingress", "Egress"],
       ingress: [
-        { from: [ownPods], ports: ownPorts },
-        { from: [namespaces(clientNamespaceLabels), operator], ports: clientPorts },
-        { ports: [tcp(PORTS.pdStatus), tcp(PORTS.storeStatus)] },
-        ...(guests.length === 0 || clientNamespaceLabels === undefined
-          ? []
-          : [
-              {
-                from: guests.flatMap((name) => [podsOf(name, "backup"), podsOf(name, "gateway")]),
-                ports: [tcp(PORTS.pd)],
-              },
-            ]),
-        ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
-        ...(etcd === undefined ? [] : [{ from: etcdClients, ports: etcdPorts(etcd).map(({ port }) => tcp(port)) }]),
+        admit([ownPods], ownPorts),
+        admit([namespaces(clientNamespaceLabels), operator], clientPorts),
+        ...statusRules(metricsNamespaceLabels, operator),
+        ...(guests.length === 0 ? [] : [admit(guestPods, [PORTS.pd])]),
+        ...(etcd === undefined ? [] : [etcdRule(etcd, operator)]),
       ],
       egress: [
-        { to: [ownPods], ports: ownPorts },
+        { to: [ownPods], ports: withMesh(ownPorts) },
         { ports: DNS_PORTS.flatMap((port) => [{ protocol: "UDP", port }, tcp(port)]) },
-        ...(pdCluster === undefined ? [] : [{ to: [podsOf(pdCluster, "pd")], ports: [tcp(PORTS.pd)] }]),
+        ...(pdCluster === undefined ? [] : [{ to: [podsOf(pdCluster, "pd")], ports: withMesh([PORTS.pd]) }]),
       ],
     },
   };
 }
 
+/** The operator reads the backup agent's status. Network plugins admit probes that come from the pod's node. */
+function statusRules(labels: Labels | undefined, operator: Peers[number]): IngressRule[] {
+  const ports = [PORTS.pdStatus, PORTS.storeStatus];
+  if (labels === undefined) return [admitAll(ports)];
+  return [
+    admit([namespaces(labels), operator], ports),
+    { from: AMBIENT_PROBES.map((cidr) => ({ ipBlock: { cidr } })), ports: ports.map(tcp) },
+  ];
+}
+
+function etcdRule(etcd: DesiredEtcd, operator: Peers[number]): IngressRule {
+  const ports = etcdPorts(etcd).map(({ port }) => port);
+  const { clientNamespaceLabels: labels, allowedNamespaces: tenants = [] } = etcd;
+  // Clients of a load balancer or node port are in no namespace.
+  if (labels === undefined)
+    return (etcd.service?.type ?? "ClusterIP") === "ClusterIP" ? admit([namespaces(labels)], ports) : admitAll(ports);
+  const byName = { matchExpressions: [{ key: NAMESPACE_NAME, operator: "In", values: [...tenants] }] };
+  return admit([namespaces(labels), ...(tenants.length === 0 ? [] : [{ namespaceSelector: byName }]), operator], ports);
+}
+
 /**
- * Lets the backup and restore pods reach any address: a NetworkPolicy cannot select a bucket or an identity provider by
- * name.
+ * Adds to the cluster's policy: what the backup and restore pods reach outside the cluster. Without `backupEgress`,
+ * that is any address if they use S3, which a policy cannot select by name, or have a template, which may add sidecars.
  */
-export function buildBackupNetworkPolicy(cluster: ClusterIdentity): NetworkPolicy {
+export function buildBackupNetworkPolicy(
+  cluster: ClusterIdentity,
+  { backup, restoreFrom, networkPolicy }: Pick<RheaClusterSpec, "backup" | "restoreFrom" | "networkPolicy"> = {},
+): NetworkPolicy {
+  const needsNetwork = [backup?.destination.s3, backup?.podTemplate, restoreFrom?.source?.s3, restoreFrom?.podTemplate];
+  const rules = networkPolicy?.backupEgress ?? (needsNetwork.some((field) => field !== undefined) ? [{}] : []);
+  const egress = rules.map(({ ports, ...rule }) => ({
+    ...rule,
+    ...(ports && { ports: ports.map((port) => ({ protocol: "TCP", ...port })) }),
+  }));
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
     // No cluster's name has a dot, so this is never another cluster's policy.
     metadata: metadataOf(cluster, `${cluster.name}.backup`, "backup"),
-    spec: { podSelector: { matchLabels: selectorOf(cluster, "backup") }, policyTypes: ["Egress"], egress: [{}] },
+    spec: { podSelector: { matchLabels: selectorOf(cluster, "backup") }, policyTypes: ["Egress"], egress },
   };
 }
 
@@ -104,7 +138,6 @@ export function buildGatewayNetworkPolicy(
   cluster: ClusterIdentity,
   { gateway, networkPolicy }: DesiredCluster,
 ): NetworkPolicy {
-  const from = gateway?.service.type === "ClusterIP" ? [namespaces(networkPolicy.clientNamespaceLabels)] : [];
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -112,17 +145,12 @@ export function buildGatewayNetworkPolicy(
     spec: {
       podSelector: { matchLabels: selectorOf(cluster, "gateway") },
       policyTypes: ["Ingress", "Egress"],
-      ingress: [{ from, ports: [tcp(PORTS.gateway)] }],
+      ingress: [
+        gateway?.service.type === "ClusterIP"
+          ? admit([namespaces(networkPolicy.clientNamespaceLabels)], [PORTS.gateway])
+          : admitAll([PORTS.gateway]),
+      ],
       egress: [{ ports: API_SERVER_PORTS.map(tcp) }],
     },
   };
-}
-
-/** Selects the namespaces that may have RheaKeyspaces, unless all namespaces are clients already. */
-function tenantPeers(etcd: DesiredEtcd | undefined) {
-  const values = [...(etcd?.allowedNamespaces ?? [])];
-  if (values.length === 0 || etcd?.clientNamespaceLabels === undefined) return [];
-  return [
-    { namespaceSelector: { matchExpressions: [{ key: "kubernetes.io/metadata.name", operator: "In", values }] } },
-  ];
 }

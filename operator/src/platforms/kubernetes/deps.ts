@@ -68,6 +68,8 @@ export interface OperatorSettings {
   readonly defaultImage: string;
   /** DNS domain of the Kubernetes cluster, for the names in certificates. Default `cluster.local`. */
   readonly clusterDomain?: string;
+  /** The namespace of the operator's pod, for the clusters' NetworkPolicies. Absent: it does not run in a pod. */
+  readonly namespace?: string | undefined;
   /** The ClusterRoleBinding that lets gateways create TokenReviews. Absent: an administrator grants that. */
   readonly tokenReviewBinding?: string | undefined;
 }

@@ -95,7 +95,7 @@ export async function ensureJobPod(
       await ensureObject(
         deps.caches.networkpolicies.store,
         RESOURCES.networkPolicies,
-        buildBackupNetworkPolicy(objects.identity),
+        buildBackupNetworkPolicy(objects.identity, objects.object.spec),
         writer,
       );
     const pod = findJobPod(context, name);

@@ -39,7 +39,7 @@ describe("spec.etcd", () => {
         .get(RESOURCES.networkPolicies, "demo")
         ?.spec?.ingress?.at(-1)
         ?.ports?.map((one) => one.port),
-      [2379, 2400],
+      [2379, 2400, 15008, 4143],
     );
     const seen = { pds: [], stores: [record(0)], nextOrdinal: 1, nextPdOrdinal: 0, view: undefined, wallMs: 0 };
     assert.deepEqual(desiredLeaves(objects, seen, [], () => false)[0]?.dnsNames.slice(-2), [

@@ -137,14 +137,14 @@ async function applyPlan(context: ReconcileContext): Promise<Applied> {
 
 /** Syncs the objects that exist regardless of the plan's actions. A rejected write does not block the others. */
 async function syncOwnedObjects({
-  deps: { caches },
+  deps: { caches, settings },
   objects,
   observed,
   plan: planned,
   writer,
 }: ReconcileContext): Promise<Refused> {
   const services = await syncServices(caches, objects, observed, writer);
-  const policies = await syncObjects(caches, objects, planned, writer);
+  const policies = await syncObjects(caches, objects, planned, writer, settings.namespace);
   const members = await syncMembers(caches, objects, observed, writer);
   const unpersisted = [...services, ...members.unpersisted].map((refused) => ({
     ...refused,

@@ -176,9 +176,10 @@ describe("a host's guests", () => {
     const peer = (name: string, component: string) => [
       { podSelector: { matchLabels: { "rheakv.io/cluster": name, "app.kubernetes.io/component": component } } },
     ];
-    const ports = [{ protocol: "TCP", port: 7400 }];
+    const ports = [7400, 15008, 4143].map((port) => ({ protocol: "TCP", port }));
     assert.deepEqual(buildNetworkPolicy(cluster, {}).spec?.egress?.at(-1), { to: peer("demo", "pd"), ports });
     const { spec } = buildNetworkPolicy(host.objects().identity, {}, ["orders"]);
-    assert.deepEqual(spec?.ingress?.at(-1), { from: peer("orders", "store"), ports });
+    const from = ["store", "backup", "gateway"].flatMap((component) => peer("orders", component));
+    assert.deepEqual(spec?.ingress?.at(-1), { from, ports });
   });
 });

@@ -1,5 +1,6 @@
 /** Syncs a RheaCluster's Services, PodDisruptionBudgets and NetworkPolicy. Writes only what differs. */
-import { RESOURCES, objectKey, type KubeObject, type Resource } from "../../../kube/index.js";
+import { isDeepStrictEqual } from "node:util";
+import { RESOURCES, objectKey, type KubeObject, type NetworkPolicy, type Resource } from "../../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../../plan/index.js";
 import {
   buildDisruptionBudget,
@@ -39,6 +40,7 @@ export async function syncObjects(
   { identity, desired, guests }: ClusterObjects,
   { disruptions }: Pick<Plan, "disruptions">,
   writer: Writer,
+  operatorNamespace?: string,
 ): Promise<readonly Blocked[]> {
   const budgets = [
     ...(identity.pdCluster === undefined
@@ -47,8 +49,11 @@ export async function syncObjects(
     buildDisruptionBudget(identity, "store", disruptions.storesMinAvailable, disruptions.hasLastCopy.store),
   ];
   const refused = await ensureAll(poddisruptionbudgets.store, RESOURCES.podDisruptionBudgets, budgets, writer);
-  const { isEnabled, clientNamespaceLabels } = desired.networkPolicy;
-  const policy = buildNetworkPolicy(identity, clientNamespaceLabels, guests.map(nameOf), desired.etcd);
+  const { isEnabled, clientNamespaceLabels, metricsNamespaceLabels } = desired.networkPolicy;
+  const policy = buildNetworkPolicy(identity, clientNamespaceLabels, guests.map(nameOf), desired.etcd, {
+    metricsNamespaceLabels,
+    operatorNamespace,
+  });
   const hasEtcd = desired.etcd !== undefined;
   return [
     ...refused,
@@ -103,5 +108,19 @@ export async function ensureObject<T extends KubeObject>(
 /** Whether the live object has all of the wanted one, and nothing that the user has since removed from the spec. */
 export function isUpToDate(wanted: KubeObject, live: KubeObject | undefined): boolean {
   const { apiVersion: _version, kind: _kind, ...rest } = wanted; // lists leave these out
-  return live !== undefined && isSubset(rest, live) && hasSameUserKeys(wanted.metadata, live.metadata);
+  if (live === undefined || !isSubset(rest, live) || !hasSameUserKeys(wanted.metadata, live.metadata)) return false;
+  return wanted.kind !== RESOURCES.networkPolicies.kind || isDeepStrictEqual(rulesOf(wanted), rulesOf(live));
+}
+
+/**
+ * A NetworkPolicy's rules as the API server stores them, without empty lists and labels. They must match exactly,
+ * because an absent field has a meaning: a rule without ports allows all of them.
+ */
+function rulesOf(policy: KubeObject): unknown {
+  const { ingress, egress } = (policy as NetworkPolicy).spec ?? {};
+  const isEmpty = (key: string, value: unknown) =>
+    (Array.isArray(value) || key === "matchLabels") && Object.keys(value ?? {}).length === 0;
+  return JSON.parse(
+    JSON.stringify({ ingress, egress }, (key, value: unknown) => (isEmpty(key, value) ? undefined : value)),
+  );
 }

@@ -27,7 +27,7 @@ import {
   words,
 } from "../testing/reconcile-fixture.js";
 import { syncMembers } from "./sync-members.js";
-import { syncObjects, syncServices } from "./sync-objects.js";
+import { isUpToDate, syncObjects, syncServices } from "./sync-objects.js";
 
 const DISRUPTIONS = {
   disruptions: { storesMinAvailable: 2, pdMinAvailable: 2, hasLastCopy: { pd: false, store: false } },
@@ -88,6 +88,18 @@ describe("objects that follow from the spec", () => {
     fixture.edit(RESOURCES.podDisruptionBudgets, "demo-pd", { spec: { minAvailable: 0 } });
     await syncAll(fixture);
     assert.deepEqual(fixture.writes, ["apply services demo-stores", "apply poddisruptionbudgets demo-pd"]);
+  });
+
+  it("include a NetworkPolicy whose rules differ only by an absent field", () => {
+    const policy = (...egress: object[]) => ({ kind: "NetworkPolicy", spec: { egress } });
+    const podSelector = { matchLabels: { a: "b" } };
+    assert.ok(!isUpToDate(policy({}), policy({ ports: [{ port: 443 }] })));
+    assert.ok(!isUpToDate(policy({ to: [{ podSelector, namespaceSelector: {} }] }), policy({ to: [{ podSelector }] })));
+    // The API server drops empty lists and labels.
+    assert.ok(isUpToDate(policy(), { spec: {} } as object));
+    assert.ok(
+      isUpToDate(policy({ to: [{ podSelector: { matchLabels: {} } }] }), policy({ to: [{ podSelector: {} }] })),
+    );
   });
 
   it("keep nothing else back where the API server refuses one, and the status says which", async () => {

@@ -149,7 +149,7 @@ describe("Services", () => {
     await change(fixture, {});
     await change(fixture, { etcd: { service: { type: "LoadBalancer" } } });
     assert.equal(fixture.get(RESOURCES.services, "demo-etcd")?.spec?.type, "LoadBalancer");
-    assert.deepEqual(sources(), []);
+    assert.equal(sources(), undefined);
     const namespaceSelector = { matchLabels: { a: "b" } };
     await change(fixture, { etcd: { clientNamespaceSelector: namespaceSelector } });
     const podSelector = { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } };

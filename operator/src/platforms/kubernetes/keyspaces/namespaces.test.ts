@@ -179,7 +179,7 @@ describe("a RheaKeyspace outside its cluster's namespace", () => {
             { namespaceSelector: { matchExpressions } },
             { namespaceSelector: {}, podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } } },
           ],
-          ports: [{ protocol: "TCP", port: 2379 }],
+          ports: [2379, 15008, 4143].map((port) => ({ protocol: "TCP", port })),
         },
       ],
     );

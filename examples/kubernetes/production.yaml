@@ -1,5 +1,7 @@
 # Survives the loss of a zone or of two stores at once. Spreads across zones first, then nodes. Adjust the sizes, StorageClass,
 # image and bucket; the rest can stay as is.
+# The anti-affinities keep cluster-autoscaler and Karpenter from packing members. They name the cluster, and need a node
+# for each store, and one more during a replacement.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:
@@ -14,6 +16,14 @@ spec:
     resources:
       requests: { cpu: 500m, memory: 512Mi }
       limits: { memory: 1Gi }
+    podTemplate:
+      spec:
+        affinity:
+          podAntiAffinity:
+            requiredDuringSchedulingIgnoredDuringExecution:
+              - topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { rheakv.io/cluster: production, app.kubernetes.io/component: pd }
   stores:
     replicas: 6
     storage: { size: 200Gi, className: fast }
@@ -21,6 +31,14 @@ spec:
     resources:
       requests: { cpu: "2", memory: 4Gi }
       limits: { memory: 8Gi }
+    podTemplate:
+      spec:
+        affinity:
+          podAntiAffinity:
+            requiredDuringSchedulingIgnoredDuringExecution:
+              - topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { rheakv.io/cluster: production, app.kubernetes.io/component: store }
   regions:
     replicas: 5
   failover:

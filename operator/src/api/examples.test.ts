@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { parse, parseAllDocuments } from "yaml";
-import { RHEA_CLUSTER_SCHEMA } from "@rhea/resources";
+import { RHEA_CLUSTER_SCHEMA, valueAt } from "@rhea/resources";
+import { selectorOf } from "../specs/index.js";
 import { parseClusterFile, parseManifests } from "./cluster-file.js";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);
@@ -56,6 +57,20 @@ describe("examples", () => {
   it("those for production restore themselves", () => {
     for (const file of ["kubernetes/production.yaml", "kubernetes/backup.yaml", "gitops/clusters/demo.yaml"])
       assert.deepEqual(parseManifests(file, read(file)).cluster.spec.restoreFrom, { ifExists: true }, file);
+  });
+
+  it("the one for production keeps members on separate nodes, whatever an autoscaler makes of preferences", () => {
+    const { metadata, spec } = parseManifests("production.yaml", read("kubernetes/production.yaml")).cluster;
+    for (const [component, pods] of [
+      ["pd", spec.pd],
+      ["store", spec.stores],
+    ] as const) {
+      const matchLabels = selectorOf({ name: metadata?.name ?? "" }, component);
+      const path = "podTemplate.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution";
+      assert.deepEqual(valueAt(pods, path), [
+        { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels } },
+      ]);
+    }
   });
 
   it("the restore drill reads the backups and writes none", () => {

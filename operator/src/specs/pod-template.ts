@@ -48,11 +48,8 @@ export function mergeTemplate(pod: BuiltPod, template: PodTemplate, path: string
   const { metadata = {}, spec = {} } = template;
   allowOnly(template, ["metadata", "spec"], path);
   allowOnly(metadata, ["labels", "annotations"], `${path}.metadata`);
-  return {
-    ...pod,
-    metadata: podMetadata(pod.metadata, template, common),
-    spec: merge(pod.spec, spec, "spec", `${path}.spec`) as PodSpec,
-  };
+  const merged = { ...pod, spec: merge(pod.spec, spec, "spec", `${path}.spec`) as PodSpec };
+  return { ...merged, metadata: podMetadata(merged, template, common) };
 }
 
 /** Throws INVALID_CONFIG for a field of a template. */

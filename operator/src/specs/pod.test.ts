@@ -61,7 +61,7 @@ const STORE_POD = {
       { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "u-1", controller: true },
     ],
     annotations: {
-      "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
+      "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
       "kubectl.kubernetes.io/default-container": "store",
       "rheakv.io/image-pull": "IfNotPresent [registry]",
       "rheakv.io/intent": JSON.stringify({

@@ -432,16 +432,28 @@ describe("a bound claim that does not record its requested class", () => {
 });
 
 describe("cluster-autoscaler's annotation", () => {
-  it("keeps the template's value, and is added to a running pod without one", async () => {
-    const key = "cluster-autoscaler.kubernetes.io/safe-to-evict";
-    const podTemplate = { metadata: { annotations: { [key]: "false" } } };
-    const fixture = await makeWithStore({ stores: { replicas: 3, podTemplate } });
-    const synced = async () => {
-      await syncStores(fixture, store(0));
-      return fixture.get(RESOURCES.pods, "demo-store-0")?.metadata?.annotations?.[key];
+  const key = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+  const apartFrom = (cluster: string) => {
+    const term = {
+      topologyKey: "kubernetes.io/hostname",
+      labelSelector: { matchLabels: { "rheakv.io/cluster": cluster } },
     };
-    assert.equal(await synced(), "false");
-    fixture.edit(RESOURCES.pods, "demo-store-0", { metadata: { annotations: { [key]: null } } });
-    assert.equal(await synced(), "true");
-  });
+    return { spec: { affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } } } };
+  };
+
+  for (const [what, podTemplate, expected] of [
+    ["by default", {}, "false"],
+    ["under a required anti-affinity", apartFrom("demo"), "true"],
+    ["if that selects another cluster", apartFrom("other"), "false"],
+    ["if the template says so", { metadata: { annotations: { [key]: "true" } } }, "true"],
+  ] as const) {
+    it(`is ${expected} ${what}, also on an earlier operator's pod`, async () => {
+      const fixture = await makeWithStore({ stores: { replicas: 3, podTemplate } });
+      const mark = () => fixture.get(RESOURCES.pods, "demo-store-0")?.metadata?.annotations?.[key];
+      assert.equal(mark(), expected);
+      fixture.edit(RESOURCES.pods, "demo-store-0", { metadata: { annotations: { [key]: "true" } } });
+      await syncStores(fixture, store(0));
+      assert.equal(mark(), expected);
+    });
+  }
 });

@@ -2289,6 +2289,20 @@ spec:
                 x-kubernetes-validations:
                 - message: restoreFrom.time and restoreFrom.id are mutually exclusive
                   rule: '!(has(self.time) && has(self.id))'
+              rollout:
+                description: RolloutSpec controls rolling restarts.
+                properties:
+                  progressDeadlineSeconds:
+                    description: Seconds within which a store or PD member must serve
+                      with a changed image or settings. Otherwise it returns to those
+                      that it last served with, and the cluster is Stalled. A member
+                      that is replaying its log is not interrupted. 0 disables the
+                      deadline. Defaults to 600.
+                    format: int32
+                    maximum: 86400
+                    minimum: 0
+                    type: integer
+                type: object
               standby:
                 description: StandbySpec sets the cluster's role among those that
                   share backup.destination. If unset, the cluster is to be the primary.
@@ -4833,4 +4847,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 7842bb3b5ed4e7407a10bde2d2e5b6391991a87cfd5a92aee72fe6777eb49cad
+# checksum: fc2293f47ce8a38f9c717b365581f5f0613447c9078ad9e1998ccba1c35ea9ea

@@ -638,6 +638,16 @@ spec:
                       format: int32
                       minimum: 0
                       maximum: 99
+                rollout:
+                  description: RolloutSpec controls rolling restarts.
+                  type: object
+                  properties:
+                    progressDeadlineSeconds:
+                      description: Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A member that is replaying its log is not interrupted. 0 disables the deadline. Defaults to 600.
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 86400
                 audit:
                   description: AuditSpec configures the audit log. A change triggers a rolling restart.
                   type: object

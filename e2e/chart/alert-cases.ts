@@ -73,6 +73,7 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
     quiet: [{ [COLOCATED_REGIONS]: "0+0x60 1+0x10" }, { [COLOCATED_PD]: "0+0x60 1+0x10" }],
   },
   RheaClusterNotReady: threshold(cluster("rhea_cluster_ready"), 0, 1),
+  RheaRolloutFailed: threshold(cluster("rhea_cluster_rollout_failed"), 1, 0),
   RheaClusterBlocked: threshold(cluster("rhea_cluster_blocked"), 1, 0),
   RheaReplicasDiffer: threshold(store("rhea_store_odd_replicas_total"), "0+0x60 1+0x10", 1),
   RheaBackupStale: { firing: [{ [LATEST_POINT]: 3_000 }], quiet: [{ [LATEST_POINT]: "1+60" }, { [LATEST_POINT]: 0 }] },

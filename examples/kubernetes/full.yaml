@@ -112,6 +112,8 @@ spec:
   failover:
     deadAfterSeconds: 300
     maxReplacements: 3
+  rollout:
+    progressDeadlineSeconds: 600
   audit:
     enabled: true
     reads: false

@@ -55,6 +55,11 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} is blocked. See status.blocked." | quote }}
+        - alert: RheaRolloutFailed
+          expr: rhea_cluster_rollout_failed > 0
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "A change to RheaCluster {{ $labels.namespace }}/{{ $labels.name }} was undone, because a pod did not serve with it. See its Stalled condition." | quote }}
         - alert: RheaReplicasDiffer
           expr: increase(rhea_store_odd_replicas_total[1h]) > 0
           labels: { severity: critical }

@@ -28,6 +28,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "stores.podTemplate",
   "stores.service",
   "regions.isolationLevel",
+  "rollout",
   "deletionPolicy",
   "tls",
   "users",

@@ -132,6 +132,8 @@ export interface DesiredCluster {
   readonly isolationLevel: string;
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
+  /** Time for a member to serve with new settings before they are undone. 0: never. */
+  readonly progressDeadlineMs: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
   readonly audit: { readonly enabled: boolean; readonly reads: boolean };
   readonly changelog: { readonly keepSeconds: number; readonly maxBytes: number };
@@ -225,6 +227,7 @@ export function resolveCluster(
     isolationLevel: regions.isolationLevel ?? "",
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
+    progressDeadlineMs: (cluster.spec.rollout?.progressDeadlineSeconds ?? 600) * 1000,
     logLevel: config.logLevel ?? "info",
     audit: { enabled: cluster.spec.audit?.enabled ?? false, reads: cluster.spec.audit?.reads ?? false },
     changelog: { ...DEFAULT_CHANGELOG, ...config.changelog },

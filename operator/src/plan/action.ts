@@ -1,6 +1,7 @@
 /** The planner's output: actions for a platform to execute, and the work that is blocked. */
 import type { clusterSettings } from "../api/index.js";
 import type { Host, PdConfig } from "./observed.js";
+import type { Revision } from "./revision-state.js";
 
 /** Where a store or PD member should run, on a platform with several hosts. */
 export interface MemberPlacement {
@@ -12,21 +13,23 @@ export interface MemberPlacement {
   readonly isOptional?: true;
 }
 
+/** What all steps that start a process have. */
+interface Start {
+  readonly name: string;
+  readonly placement?: MemberPlacement;
+  /** Absent: the spec's. */
+  readonly revision?: Revision;
+}
+
 /** What an action does. Every kind is idempotent. */
 export type Step =
   /**
    * Starts an existing PD member on its own directory. `isFirst`: it bootstraps PD, because no member has served or all
    * have lost their data.
    */
-  | { readonly kind: "startPd"; readonly name: string; readonly isFirst: boolean; readonly placement?: MemberPlacement }
+  | (Start & { readonly kind: "startPd"; readonly isFirst: boolean })
   /** Creates and starts a PD member. Unless it is the first, it joins the existing members. */
-  | {
-      readonly kind: "addPd";
-      readonly name: string;
-      readonly ordinal: number;
-      readonly isFirst: boolean;
-      readonly placement?: MemberPlacement;
-    }
+  | (Start & { readonly kind: "addPd"; readonly ordinal: number; readonly isFirst: boolean })
   /** Removes a member from PD's raft group. */
   | { readonly kind: "removePdMember"; readonly name: string }
   /** Deletes the record and directory of a removed PD member. */
@@ -38,9 +41,9 @@ export type Step =
   | { readonly kind: "evictLeaders"; readonly name: string; readonly storeId: number; readonly ttlMs: number }
   | { readonly kind: "releaseLeaders"; readonly name: string; readonly storeId: number }
   /** Creates and starts a store. */
-  | { readonly kind: "addStore"; readonly name: string; readonly ordinal: number; readonly placement?: MemberPlacement }
+  | (Start & { readonly kind: "addStore"; readonly ordinal: number })
   /** Starts the process of a store that exists, with its own directory and never with a new one. */
-  | { readonly kind: "startStore"; readonly name: string; readonly placement?: MemberPlacement }
+  | (Start & { readonly kind: "startStore" })
   | { readonly kind: "stopProcess"; readonly name: string }
   /** Stops gracefully and starts again. */
   | { readonly kind: "restartProcess"; readonly name: string }
@@ -89,6 +92,8 @@ export interface Blocked {
   readonly isTransient?: true;
   /** The reason that the conditions give for that write. Default WriteRefused. */
   readonly conditionReason?: string;
+  /** A rollout was undone, so the spec is not applied even if all processes serve. */
+  readonly isRolloutFailure?: true;
 }
 
 /** One concern's contribution to the plan. See {@link joinParts}. */

@@ -5,6 +5,9 @@ import { describeStep, type Action, type Blocked } from "./action.js";
 /** A condition without `lastTransitionTime`, which the platform adds. */
 export type ConditionWithoutTime = Omit<Condition, "lastTransitionTime">;
 
+/** The reason of Stalled while a rollout is undone. */
+export const ROLLOUT_FAILED = "RolloutFailed";
+
 export interface ConditionInput {
   readonly generation: number;
   readonly mode: "Reconcile" | "Plan" | "Paused";
@@ -46,13 +49,15 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
     message,
     observedGeneration: generation,
   });
-  const isReady = input.isConverged && !isSuspended && !input.isPartial && diskFull === undefined;
+  const hasRolloutFailed = input.blocked.some(({ isRolloutFailure }) => isRolloutFailure === true);
+  const isReady = input.isConverged && !hasRolloutFailed && !isSuspended && !input.isPartial && diskFull === undefined;
   const blocking = input.blocked.filter(({ isWaiting }) => isWaiting !== true);
   // Suspension is no failure, although whatever keeps a member from stopping is.
   const isSuspension = ({ object }: Blocked) => isSuspended && !input.isDeleted && object === "cluster";
   const stuck = blocking.filter((each) => each.nextTryMs === undefined && !isSuspension(each));
   // Leader evictions are renewed for as long as a node is cordoned or a rollout is stuck.
-  const isStalled = !isReady && actions.every(({ kind }) => kind === "evictLeaders") && stuck.length > 0;
+  const isStalled =
+    hasRolloutFailed || (!isReady && actions.every(({ kind }) => kind === "evictLeaders") && stuck.length > 0);
   const isReconciling = !isReady && !isStalled && !isSuspended && mode === "Reconcile";
   // An incomplete list of regions can prove a condition false, but never true.
   const known = (isTrue: boolean | undefined) => (isTrue === true && input.isPartial ? undefined : isTrue);
@@ -64,7 +69,7 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
     condition(
       "Ready",
       isReady,
-      readyReason(input, isReady),
+      hasRolloutFailed && input.hasView && diskFull === undefined ? ROLLOUT_FAILED : readyReason(input, isReady),
       diskFull === undefined ? counts : `${diskFull}; ${counts}`,
     ),
     condition(
@@ -76,7 +81,7 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
     condition(
       "Stalled",
       isStalled,
-      isStalled ? "Blocked" : "Moving",
+      hasRolloutFailed ? ROLLOUT_FAILED : isStalled ? "Blocked" : "Moving",
       isStalled ? stuck.map(describeBlocked).join("; ") : "",
     ),
     condition("Available", isAvailable, availableReason(input, isAvailable), counts),

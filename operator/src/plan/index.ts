@@ -24,10 +24,11 @@ export type {
   StoreRecord,
 } from "./observed.js";
 export { EXIT_DISK_LOST } from "./member-state.js";
-export { describeBlocked } from "./conditions.js";
+export { ROLLOUT_FAILED, describeBlocked } from "./conditions.js";
 export { isStart } from "./priority.js";
 export { nextTryOf } from "./processes.js";
 export { hasLeft } from "./store-health.js";
 export { FRESH_POLL_MS, START_GRACE_MS } from "./member-state.js";
 export { describeSlowStores } from "./slow-stores.js";
 export { mustChangeNode } from "./node-conflict.js";
+export type { ObservedRollout, Revision, RolloutState } from "./revision-state.js";

@@ -8,6 +8,12 @@ export const START_GRACE_MS = 20_000;
  * count as stale, because `pollPd` reports it for a view that predates a pod's deletion.
  */
 export const FRESH_POLL_MS = 1_000;
+/** An older view of PD is not acted on. */
+export const VIEW_FRESH_MS = 5_000;
+/** Time for a process that is alive but not ready to check its data and replay its log. */
+const OPENING_GRACE_MS = 1_800_000;
+/** Time for a pod to stop, or to get its volumes and images. */
+const POD_GRACE_MS = 300_000;
 /** Exit code of DISK_LOST and STALE_IDENTITY in the error table. */
 export const EXIT_DISK_LOST = 7;
 
@@ -24,6 +30,38 @@ export function passesReadiness({ record: { process } }: { readonly record: Memb
 /** Whether it runs in a pod that is not ready, because of itself or a sidecar. */
 export function isPodUnready(process: ProcessState): boolean {
   return process.kind === "running" && (process.isReady === false || process.unreadySidecars !== undefined);
+}
+
+/** Whether its whole pod is ready, and it is in no crash loop. */
+export function servesSteadily({ process }: MemberRecord): boolean {
+  return process.kind === "running" && !isPodUnready(process) && process.failingSinceMs === undefined;
+}
+
+/** Whether it may only be checking its data or replaying its log, which a restart would begin again. */
+export function isOpeningData({ process }: MemberRecord, now: number): boolean {
+  return process.kind === "running" && process.isReady === false && now - process.sinceMs < OPENING_GRACE_MS;
+}
+
+/** Whether it is between two runs, with no sign of trouble. */
+export function isRestarting(record: MemberRecord, now: number): boolean {
+  const { process, refusal } = record;
+  if (hostLossOf(record) !== undefined || diskLossOf(record) !== undefined) return false;
+  if (process.kind === "stopped") return refusal === undefined;
+  const isInTransit = process.kind === "stopping" || (process.kind === "pending" && process.cause === "starting");
+  return isInTransit && now - process.sinceMs < POD_GRACE_MS;
+}
+
+/** Whether it is too early to expect an answer from its process, which did not crash before. */
+export function hasJustStarted({ process }: MemberRecord, now: number): boolean {
+  return process.kind === "running" && process.failingSinceMs === undefined && now - process.sinceMs < START_GRACE_MS;
+}
+
+/** Whether it does not run, and has failed to for longer than a passing fault would explain. */
+export function isStuck(record: MemberRecord, now: number): boolean {
+  const { process, refusal } = record;
+  if (process.kind === "running" || process.kind === "stopping" || isRestarting(record, now)) return false;
+  if (process.kind === "stopped") return now - (refusal?.sinceMs ?? now) >= START_GRACE_MS;
+  return now - (process.kind === "exited" ? process.failingSinceMs : process.sinceMs) >= START_GRACE_MS;
 }
 
 /** Names an OOM kill from which the process has restarted. */
@@ -47,8 +85,19 @@ export function hostLossOf({ host }: MemberRecord): string | undefined {
   return `its host ${host.name} is ${host.state === "gone" ? "gone" : "not ready"}`;
 }
 
-/** Says that it has been failing for `deadAfterMs`; undefined if it has not. */
-export function failureOf({ process }: MemberRecord, deadAfterMs: number, now: number): string | undefined {
+/**
+ * Says that it has been failing for `deadAfterMs`; undefined if it has not, or if its settings may be the cause. One
+ * that is about to get other settings may recover, and the replacement of one that has new settings would fail too.
+ *
+ * @param isRollingOut a peer still runs with outdated settings
+ */
+export function failureOf(
+  { process, awaitsRevision }: MemberRecord,
+  isRollingOut: boolean,
+  deadAfterMs: number,
+  now: number,
+): string | undefined {
+  if (awaitsRevision ?? (isRollingOut || outdatedOf(process) !== undefined)) return undefined;
   if (!("failingSinceMs" in process) || now - process.failingSinceMs < deadAfterMs) return undefined;
   const cause = process.oomKill === undefined ? "" : `ran ${process.oomKill} and `;
   return `it ${cause}has been failing for more than ${seconds(deadAfterMs)}`;

@@ -3,6 +3,7 @@
  * (PD). Plain data. The planner must not modify it, because platforms reuse a view across reconciles.
  */
 import type { ClusterConfig, ClusterSettingName, Revocation } from "@rhea/proto";
+import type { Component, ObservedRollout, Revision } from "./revision-state.js";
 
 /** The process of a store or of a PD member, as the platform sees it. Times are on the clock of `now`. */
 export type ProcessState =
@@ -39,6 +40,8 @@ export type ProcessState =
       readonly signal: string | null;
       /** Present if it was killed for lack of memory: a phrase that follows "ran" and names the limit. */
       readonly oomKill?: string;
+      /** The last line that it logged, if that is known. */
+      readonly message?: string;
       readonly atMs: number;
       /** Consecutive exits without a stable run; >= 1. */
       readonly failures: number;
@@ -97,6 +100,12 @@ export interface MemberRecord {
   readonly canLeaveNode?: true;
   /** Present while it has no pod because the API server refused that or a claim. */
   readonly refusal?: { readonly why: string; readonly sinceMs: number; readonly isQuota: boolean };
+  /** The revision of its pod. Absent without one, and on a platform that does not track revisions. */
+  readonly podRevision?: Revision;
+  /** The revision that it last served with. */
+  readonly servedRevision?: Revision;
+  /** Set by revisions.ts: whether it gets another revision if it keeps failing. */
+  readonly awaitsRevision?: boolean;
   /** What it runs: the full reference of the image. */
   readonly image?: string;
   /** The image's tag. */
@@ -332,6 +341,8 @@ export interface Observed {
   readonly host?: { readonly name: string; readonly blocker?: string };
   /** Set for a host cluster: the guests that need its PD now. A deleted host is planned like a suspended one. */
   readonly guests?: { readonly names: readonly string[]; readonly isHostDeleted: boolean };
+  /** Absent on a platform that cannot start an earlier revision. */
+  readonly rollouts?: Readonly<Record<Component, ObservedRollout>>;
   /** The previous plan's `autoscale`. */
   readonly autoscale?: AutoscaleState;
   /** The previous plan's `spread`. */

@@ -83,8 +83,8 @@ interface HealthInput {
 
 /**
  * The first match wins. A `dead` or `removed` member has its data deleted, so both need a view from PD's leader, unless
- * the disk is known to be lost. A member that crashes on new settings during a rollout is not dead, because its
- * replacement would crash too. `kubectl rhea recover` also takes a member that is dead without a leader for a lost
+ * the disk is known to be lost.
+ * `kubectl rhea recover` also takes a member that is dead without a leader for a lost
  * disk, when it decides whether to reset PD.
  */
 function classifyPd(
@@ -105,7 +105,7 @@ function classifyPd(
     return { kind: "dead", isDiskLost: false, why: `${hostLoss}, and it has never served` };
   }
   if (hasLeader && initialised && isUnreachableForLong) {
-    const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
+    const failure = failureOf(record, isRollingOut, deadAfterMs, now);
     const why = hostLoss ?? failure;
     if (why !== undefined && member?.isVoter === true && awaitsNode(record))
       return { kind: "pending", why, isOverdue: true };

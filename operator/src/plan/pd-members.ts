@@ -2,7 +2,7 @@ import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js"
 import type { Context } from "./store-health.js";
 import { isGone, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { recoverCommand } from "./lost-quorum.js";
-import { FRESH_POLL_MS, describeProcessState, hadEnded, hostLossOf } from "./member-state.js";
+import { FRESH_POLL_MS, describeProcessState, hadEnded, hostLossOf, isRestarting } from "./member-state.js";
 import { awaitsNode, isOverdue, reportKept } from "./node-conflict.js";
 import type { PdRecord, PdView } from "./observed.js";
 import { crowdingOf, type PdMove } from "./pd-moves.js";
@@ -150,7 +150,9 @@ function scaleOut(context: Context, view: PdView, members: readonly ClassifiedPd
   const names = unhealthy.map(({ record, health }) =>
     "why" in health ? `${record.name}: ${health.why}` : record.name,
   );
-  const isWaiting = unhealthy.every(({ health }) => health.kind === "starting");
+  const isWaiting = unhealthy.every(
+    ({ record, health }) => health.kind === "starting" || isRestarting(record, context.now),
+  );
   return blocked("pd", `${goal}: the next member joins when all are healthy voters; waiting for ${names.join("; ")}`, {
     isWaiting,
   });

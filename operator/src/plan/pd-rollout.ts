@@ -1,7 +1,8 @@
 import { EMPTY_PLAN, act, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import { isHealthStale, pdQuorum, type ClassifiedPd } from "./pd-health.js";
-import { isPodUnready, outdatedOf } from "./member-state.js";
+import { lacksImage } from "./last-good.js";
+import { isPodUnready, isRestarting, outdatedOf } from "./member-state.js";
 import { cannotReturn } from "./node-conflict.js";
 
 /**
@@ -10,10 +11,14 @@ import { cannotReturn } from "./node-conflict.js";
  * PD. The stores' rollout starts only when this returns EMPTY_PLAN itself, because stores must not run a newer version
  * than PD.
  */
-export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
+export function planPdRollout({ pds, stores, view, desired, now }: Context): PlanPart {
   const members = pds.filter(({ health }) => health.kind !== "dead" && health.kind !== "removed");
   const outdated = members.filter(({ record: { process } }) => outdatedOf(process) !== undefined);
-  if (outdated.length === 0) return EMPTY_PLAN;
+  if (outdated.length === 0) {
+    const unproven = pds.filter(({ record }) => lacksImage(record, desired));
+    const isAwaited = unproven.length > 0 && stores.some(({ record }) => outdatedOf(record.process) !== undefined);
+    return isAwaited ? waitForPd(unproven) : EMPTY_PLAN;
+  }
   // Finish membership changes first: a group of two cannot tolerate a restart.
   if (view === undefined || members.length !== desired.pdReplicas) return waitForPd(outdated);
   const running = outdated.filter(({ record }) => record.process.kind === "running" && !cannotReturn(record));
@@ -27,7 +32,9 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
     const names = unhealthy.map(({ record, health }) =>
       "why" in health ? `${record.name}: ${health.why}` : record.name,
     );
-    const isWaiting = unhealthy.every(({ health }) => health.kind === "starting" || health.kind === "live");
+    const isWaiting = unhealthy.every(
+      ({ record, health }) => health.kind === "starting" || health.kind === "live" || isRestarting(record, now),
+    );
     return blocked(name, `the change of ${changed} waits for ${names.join("; ")}`, { isWaiting });
   }
   const unready = others.find(({ record }) => isPodUnready(record.process) && outdatedOf(record.process) === undefined);

@@ -12,6 +12,7 @@ import { computeDisruptions, reportHeldEvictions, type Disruptions } from "./dis
 import { checkIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./store-health.js";
 import { recoverCommand, checkQuorum, checkTotalLoss } from "./lost-quorum.js";
+import { hasJustStarted, isRestarting } from "./member-state.js";
 import type { AutoscaleState, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
 import { decidePdMove, type PdMove } from "./pd-moves.js";
@@ -19,6 +20,7 @@ import { placeMembers } from "./placement.js";
 import { prioritizeData } from "./priority.js";
 import { planProcesses, planSuspend } from "./processes.js";
 import { planReplacement } from "./replacement.js";
+import { assignRevisions, planUndo, reviewRevisions, type RevisionReview, type RevisionState } from "./revisions.js";
 import { planRollout, restartBroken } from "./rollout.js";
 import { planScale } from "./scale.js";
 import { planForGuests, waitForHost } from "./shared-pd.js";
@@ -45,6 +47,8 @@ export interface Plan {
   /** State for the next reconcile's {@link Observed.pdSpread}. */
   readonly pdSpread?: SpreadAttempt;
   readonly colocation?: Colocation;
+  /** Present if {@link Observed.rollouts} is. */
+  readonly revisions?: RevisionState;
 }
 
 /**
@@ -57,24 +61,32 @@ export interface Plan {
  */
 export function plan(observed: Observed, desired: DesiredCluster, now: number): Plan {
   const mode = modeNow(desired, observed.wallMs);
-  const context = makeContext(observed, { ...desired, mode }, now);
+  const review = reviewRevisions(observed, desired, now);
+  const context = makeContext(review.observed, { ...desired, mode }, now);
   const scaling = decideScaling(context);
   const spread = decideSpread(context, scaling.wanted);
   const pdMove = decidePdMove(context);
   const colocation = findColocation(context);
-  // protectVolumes must come last, so that it sees every stop and restart.
-  const part = protectVolumes(context, placeMembers(context, spread, pdMove, decide(context, scaling, spread, pdMove)));
+  const placed = placeMembers(context, spread, pdMove, decide(context, review, { scaling, spread, pdMove }));
+  // No action is added from here on, so these two see every start, stop and restart.
+  const { revisions, ...part } = assignRevisions(context, review, protectVolumes(context, placed));
   return {
     mode,
     actions: part.actions,
     blocked: part.blocked,
     status: makeStatus(context, scaling, part, colocation),
     disruptions: computeDisruptions(context, part.actions),
-    ...defined({ autoscale: scaling.state, spread: spread.attempt, pdSpread: pdMove.attempt, colocation }),
+    ...defined({ autoscale: scaling.state, spread: spread.attempt, pdSpread: pdMove.attempt, colocation, revisions }),
   };
 }
 
-function decide(context: Context, scaling: Scaling, spread: SpreadDecision, pdMove: PdMove): PlanPart {
+interface Decisions {
+  readonly scaling: Scaling;
+  readonly spread: SpreadDecision;
+  readonly pdMove: PdMove;
+}
+
+function decide(context: Context, review: RevisionReview, { scaling, spread, pdMove }: Decisions): PlanPart {
   const { desired, now, observed } = context;
   if (desired.mode === "Paused") {
     const { untilMs, reason } = desired.pause ?? { reason: "" };
@@ -90,6 +102,7 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision, pdMo
   const part = joinParts(
     totalLoss ?? checkQuorum(context),
     observed.host === undefined ? planPdMembers(context, pdMove) : EMPTY_PLAN,
+    planUndo(context, review),
     planProcesses(context),
     planClusterConfig(context),
     context.view?.isPartial === true
@@ -150,7 +163,7 @@ export function modeNow({ mode, pause }: DesiredCluster, wallMs: number): Desire
 }
 
 function checkPdView(context: Context): PlanPart {
-  const { view, pds, desired, observed } = context;
+  const { view, pds, desired, observed, now } = context;
   const { pdError, host } = observed;
   if (host?.blocker !== undefined) return waitForHost(host, pdError);
   if (view !== undefined) return EMPTY_PLAN;
@@ -168,7 +181,9 @@ function checkPdView(context: Context): PlanPart {
   if (first === undefined) return EMPTY_PLAN;
   const object = running.length === 1 ? first.record.name : "pd";
   const why = pdError === undefined ? "" : ` (${pdError})`;
-  return blocked(object, `PD is not responding${why}: regions and stores are left unchanged until it does`);
+  const isWaiting = pds.some(({ record }) => isRestarting(record, now) || hasJustStarted(record, now));
+  const reason = `PD is not responding${why}: regions and stores are left unchanged until it does`;
+  return blocked(object, reason, isWaiting ? { isWaiting } : {});
 }
 
 /** Reports regions whose replicas have diverged with no quorum in agreement. */

@@ -134,7 +134,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       blockers.push({
         object,
         reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it${barred}`,
-        ...(context.stores.some(isTransient) ? { isWaiting: true } : {}),
+        ...(isStoreComing(context) ? { isWaiting: true } : {}),
       });
       continue;
     }
@@ -149,6 +149,14 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
     });
   }
   return { actions: withinLimit(actions, context, view), blocked: blockers };
+}
+
+/** Whether a store is starting, or about to be added in place of a dead one. */
+function isStoreComing({ stores, desired }: Context): boolean {
+  const members = stores.filter(isMember);
+  const isJoining = members.some(({ pd }) => pd === undefined);
+  const wanted = desired.autoscale?.minReplicas ?? desired.storeReplicas;
+  return stores.some(isTransient) || (!isJoining && members.length < wanted);
 }
 
 /** The repairs to request now. The choice rotates, so that regions for which PD has no store do not starve the rest. */

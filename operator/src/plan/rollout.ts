@@ -9,11 +9,11 @@
  *     up to date, lease, peers catching up      wait, and renew the lease if under 20 s are left
  *     up to date, lease, all fully replicated   releaseLeaders; the next store follows
  *
- * The lease also marks the store in progress, so the operator keeps no rollout state of its own.
+ * The lease also marks the store in progress, and revisions.ts decides which settings its next pod gets.
  */
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { isResponsive, isMember, isServing, isUnused, type Context } from "./store-health.js";
-import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-state.js";
+import { START_GRACE_MS, isPodUnready, isRestarting, outdatedOf } from "./member-state.js";
 import { cannotReturn } from "./node-conflict.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
@@ -104,7 +104,7 @@ function rollStores(context: Context): PlanPart {
       undo: "none needed: the lease would expire anyway",
     });
   }
-  return joinParts(renew(current), reportStall(current, remaining));
+  return joinParts(renew(current), reportStall(current, remaining, now));
 }
 
 /**
@@ -188,12 +188,14 @@ function renew({ record, pd }: RegisteredStore): PlanPart {
 }
 
 /** Says what stops the rollout at a store that was restarted. */
-function reportStall({ record: { name }, health }: RegisteredStore, remaining: number): PlanPart {
+function reportStall({ record, health }: RegisteredStore, remaining: number, now: number): PlanPart {
+  const { name } = record;
   const more = remaining === 0 ? "" : `; ${remaining} more stores are waiting for it`;
   switch (health.kind) {
     case "pending":
     case "down":
     case "silent":
+      if (isRestarting(record, now)) return blocked(name, `it is restarting${more}`, { isWaiting: true });
       return blocked(name, `rollout stalled: ${health.why}${more}; revert or fix the settings`);
     case "live":
       return blocked(name, `its peers are catching up${more}`, { isWaiting: true });

@@ -6,6 +6,8 @@ import type { DesiredCluster } from "../api/resolve.js";
 import { markUnreadyFollowers, classifyPds, type ClassifiedPd } from "./pd-health.js";
 import {
   START_GRACE_MS,
+  VIEW_FRESH_MS,
+  isOpeningData,
   describeProcessState,
   diskLossOf,
   failureOf,
@@ -18,11 +20,6 @@ import {
 import { neededEvictedStores } from "./evicted-stores.js";
 import { facesEviction, lastingConflictOf, mostCrowdedFirst, mustChangeNode } from "./node-conflict.js";
 import type { Host, Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
-
-/** An older view of PD is not acted on. */
-const VIEW_FRESH_MS = 5_000;
-/** Time for a store that is alive but not ready to check its data and replay its log, before it contacts PD. */
-const OPENING_GRACE_MS = 1_800_000;
 
 /** The health of a store. `why` goes into the status, so it contains no elapsed times. */
 export type StoreHealth =
@@ -264,9 +261,7 @@ function classifyStore(
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const { process, refusal } = record;
   const heartbeatAgeMs = pd === undefined || view === undefined ? 0 : pd.heartbeatMsAgo + view.ageMs;
-  // A store that crashes on new settings stalls the rollout and is not replaced, because its replacement would crash
-  // too.
-  const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
+  const failure = failureOf(record, isRollingOut, deadAfterMs, now);
   const conflict = lastingConflictOf(record, deadAfterMs, now);
   const lacksQuota = refusal?.isQuota === true && now - refusal.sinceMs >= deadAfterMs;
   const obstacle = conflict ?? (lacksQuota ? "a quota refuses its pod" : undefined);
@@ -287,8 +282,8 @@ function classifyStore(
   const hasHeartbeatSinceStart = now - heartbeatAgeMs >= process.sinceMs;
   if (!hasHeartbeatSinceStart) {
     if (now - process.sinceMs < START_GRACE_MS) return { kind: "starting" };
-    const isOpeningData = process.isReady === false && process.outdated === undefined && !hostLossOf(record);
-    if (isOpeningData && now - process.sinceMs < OPENING_GRACE_MS) return { kind: "starting", isSlow: true };
+    if (isOpeningData(record, now) && process.outdated === undefined && !hostLossOf(record))
+      return { kind: "starting", isSlow: true };
     return unresponsive(record);
   }
   return pd.state === "up" ? { kind: "live" } : unresponsive(record);

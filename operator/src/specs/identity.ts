@@ -221,6 +221,15 @@ export function ownedBy(cluster: Pick<ClusterIdentity, "name" | "uid">): OwnerRe
   return [{ apiVersion: API_VERSION, kind: KIND, name: cluster.name, uid: cluster.uid, controller: true }];
 }
 
+/** A guest's reference on an object of its host's PD. Garbage collection keeps an object while any owner remains. */
+export function guestOwner(guest: Pick<ClusterIdentity, "name" | "uid">): OwnerReferences[number] {
+  return { apiVersion: API_VERSION, kind: KIND, name: guest.name, uid: guest.uid, controller: false };
+}
+
+export function isGuestOwner({ kind, controller }: OwnerReferences[number]): boolean {
+  return kind === KIND && controller === false;
+}
+
 /** Returns the metadata of an object that the cluster owns, including `spec.commonMetadata`. */
 export function metadataOf(cluster: ClusterIdentity, name: string, component?: Workload, member?: string): ObjectMeta {
   return withUserMetadata(ownMetadataOf(cluster, name, component, member), cluster.commonMetadata);

@@ -29,7 +29,9 @@ export {
   gatewayHost,
   gatewayName,
   legacyClusterId,
+  guestOwner,
   isCopiedFrom,
+  isGuestOwner,
   labelsOf,
   memberAddress,
   memberHost,
@@ -48,13 +50,7 @@ export {
   userSecretName,
 } from "./identity.js";
 export type { ClusterIdentity, Component } from "./identity.js";
-export {
-  describeDifference,
-  hasSameTemplate,
-  podSettingsOf,
-  parsePodSettings,
-  withTemplateOf,
-} from "./pod-settings.js";
+export { describeDifference, hasSameTemplate, podSettingsOf, parsePodSettings } from "./pod-settings.js";
 export type { PodSettings } from "./pod-settings.js";
 export { buildDisruptionBudget, buildGatewayDisruptionBudget } from "./disruption-budget.js";
 export {
@@ -82,3 +78,11 @@ export { podMetadataPatch } from "./pod-metadata.js";
 export { mergeTemplate } from "./pod-template.js";
 export { AGENT_PORT, JOB_ANNOTATION, buildBackupPod } from "./backup-pod.js";
 export { buildGatewayDeployment, buildGatewayServiceAccount } from "./gateway-deployment.js";
+export {
+  podInputOf,
+  revisionOf,
+  rolloutAnnotation,
+  rolloutStateOf,
+  servedAnnotation,
+  servedRevisionOf,
+} from "./revision.js";

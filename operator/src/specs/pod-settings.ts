@@ -63,11 +63,6 @@ export function templateOf(podSettings: PodSettings): {
   };
 }
 
-/** Returns `podSettings` with the podTemplate and userIds of `source`. */
-export function withTemplateOf(podSettings: PodSettings, { podTemplate = "", userIds = "" }: PodSettings): PodSettings {
-  return { ...podSettings, podTemplate, userIds };
-}
-
 /** Compares podTemplate and userIds. */
 export function hasSameTemplate(one: PodSettings, other: PodSettings): boolean {
   return ["podTemplate", "userIds"].every((key) => (one[key] ?? "") === (other[key] ?? ""));

@@ -21,12 +21,14 @@ import { mergeMetadata, withUserMetadata } from "./user-metadata.js";
  * ready. Without `appProtocol`, a service mesh takes a port named `grpc` for plaintext HTTP/2.
  *
  * @param nextOrdinal persisted as an annotation, so that ordinals are never reused
+ * @param state further annotations that the operator reads back
  */
 export function buildService(
   cluster: ClusterIdentity,
   component: Component,
   nextOrdinal: number,
   { tls, pdPod, storePod }: DesiredCluster,
+  state: Readonly<Record<string, string>> = {},
 ): Service {
   const metadata = ownMetadataOf(cluster, serviceName(cluster, component), component);
   const user = mergeMetadata(cluster.commonMetadata, (component === "pd" ? pdPod : storePod).serviceMetadata);
@@ -38,7 +40,10 @@ export function buildService(
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: withUserMetadata({ ...metadata, annotations: { [NEXT_ORDINAL_ANNOTATION]: String(nextOrdinal) } }, user),
+    metadata: withUserMetadata(
+      { ...metadata, annotations: { ...state, [NEXT_ORDINAL_ANNOTATION]: String(nextOrdinal) } },
+      user,
+    ),
     spec: {
       type: "ClusterIP",
       clusterIP: "None",

@@ -24,3 +24,6 @@ export function keyOf(name: string | undefined): { readonly namespace: string; r
 export function memberOf(claim: string | undefined): string {
   return (claim ?? "").replace(/^(data|log)-/, "");
 }
+
+/** The value of a setting with which a process exits at once. */
+export const BAD_VALUE = "lots";

@@ -74,7 +74,7 @@ const COMMON: Partial<Record<ClusterScenario, readonly string[]>> = {
   ],
   learners: ["scale", "upgrade", "revert", "volumeLost", "nodeRemoved", "storeMarked"],
   restrictions: [...Object.keys(RESTRICTIONS), "scale", "upgrade"],
-  rollouts: ["upgrade", "revert", "scale"],
+  rollouts: ["upgrade", "revert", "scale", "badChange", "podDeleted"],
   losses: ["volumeLost", "volumeWiped", "claimDeleted", "nodeRemoved"],
 };
 
@@ -250,8 +250,9 @@ async function injectFaults(run: ClusterRun, scenario: ClusterScenario): Promise
 /** With only the restrictions left, the cluster must stay Ready, or Stalled with the cause. Then they are lifted. */
 async function awaitReadyOrStalled({ sim, until }: ClusterRun): Promise<void> {
   const { queue } = sim;
-  const { mode: _mode, suspend: _suspend, ...spec } = sim.spec;
-  sim.spec = { ...spec, image: IMAGES.next };
+  const { mode: _mode, suspend: _suspend, rollout: _rollout, ...spec } = sim.spec;
+  const { podTemplate: _template, ...stores } = spec.stores;
+  sim.spec = { ...spec, stores, image: IMAGES.next };
   queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(sim));
   let unexplainedMs = queue.nowMs;
   await until(SETTLE_MS, "neither Ready nor Stalled with the cause", () => {

@@ -71,6 +71,13 @@ export function normalizedObjects(sim: ClusterSimulation): string[] {
             return undefined;
           if (kind.kind === "Pod" && ["nodeAffinity", "matchExpressions", "rheakv.io/allowed-hosts"].includes(key))
             return undefined;
+          // The order in which annotations were added does not matter.
+          if (key === "annotations" && value !== undefined)
+            return Object.fromEntries(Object.entries(value as object).sort());
+          if (key === "rheakv.io/intent")
+            return Object.entries(JSON.parse(String(value)) as object)
+              .filter(([, text]) => text !== "")
+              .sort();
           if (key === "args" && Array.isArray(value)) return value.filter((arg) => !String(arg).startsWith("--join"));
           return value;
         },

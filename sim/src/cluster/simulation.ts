@@ -21,7 +21,7 @@ import { timestampOf } from "../kubernetes/timestamp.js";
 import { ConsensusChecker } from "../world/consensus-checker.js";
 import { FINAL, isPlannedFault } from "../world/sim-process.js";
 import { GroundTruth } from "./ground-truth.js";
-import { CLUSTER, IMAGES, keyOf, KUBECTL, NAMESPACE, SYSTEM } from "./names.js";
+import { BAD_VALUE, CLUSTER, IMAGES, keyOf, KUBECTL, NAMESPACE, SYSTEM } from "./names.js";
 import { launchProgram } from "./programs.js";
 
 /** PD, by the name of its Service. */
@@ -166,7 +166,8 @@ export class ClusterSimulation {
     const isFinal = FINAL.has(error.code) && (this.destroyed.has(name) || isDecommissioned);
     const isFirstStart = !names.includes(name) || !this.hasData(name);
     const missesPd = isFirstStart && error.code === "UNAVAILABLE";
-    if (isFinal || missesPd || isPlannedFault(error)) this.trace(what);
+    const isMisconfigured = error.code === "INVALID_CONFIG" && error.message.includes(`"${BAD_VALUE}"`);
+    if (isFinal || missesPd || isMisconfigured || isPlannedFault(error)) this.trace(what);
     else this.violation(what);
   }
 

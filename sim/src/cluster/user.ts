@@ -4,7 +4,7 @@ import { RESOURCES } from "@rhea/operator/kube";
 import { NETWORK_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
 import { randomKey } from "../world/clients.js";
 import type { Fault } from "./faults.js";
-import { IMAGES, keyOf, KUBECTL } from "./names.js";
+import { BAD_VALUE, IMAGES, keyOf, KUBECTL } from "./names.js";
 import { TICK_MS } from "./programs.js";
 import type { ClusterSimulation } from "./simulation.js";
 
@@ -71,6 +71,23 @@ export function split({ groundTruth, random, admin }: ClusterSimulation): string
 export const leastStores = ({ regions }: RheaClusterSpec): number =>
   (regions?.replicas ?? 3) + (regions?.learners ?? 0);
 
+const withStorePods =
+  (pod: object) =>
+  ({ stores }: RheaClusterSpec): object => ({ stores: { ...stores, podTemplate: { spec: pod } } });
+const NO_NODE = { nodeSelectorTerms: [{ matchExpressions: [{ key: "pool", operator: "In", values: ["absent"] }] }] };
+
+/** Edits that pass a dry run, and with which no pod serves. */
+export const BAD_CHANGES = {
+  crashingSetting: withStorePods({
+    containers: [{ name: "store", env: [{ name: "RHEA_LEVELDB_CACHE_BYTES", value: BAD_VALUE }] }],
+  }),
+  missingImage: () => ({ image: IMAGES.missing }),
+  missingSecret: withStorePods({ volumes: [{ name: "extra", secret: { secretName: "absent" } }] }),
+  impossibleAffinity: withStorePods({
+    affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: NO_NODE } },
+  }),
+} satisfies Record<string, (spec: RheaClusterSpec) => object>;
+
 /** By name; a report counts them. `first`: the spec that the simulation began with. */
 export function userActions(first: RheaClusterSpec): Readonly<Record<string, Fault>> {
   return {
@@ -85,8 +102,11 @@ export function userActions(first: RheaClusterSpec): Readonly<Record<string, Fau
         : { pd: { ...spec.pd, replicas: random.pick([1, 3, 5]) } },
     ),
     upgrade: edit(() => ({ image: IMAGES.next })),
-    badImage: edit((_, { random }) => ({ image: random.pick([IMAGES.missing, IMAGES.broken]) })),
-    revert: edit(() => ({ suspend: undefined, mode: undefined, ...first })),
+    badChange: edit((spec, { random }) => ({
+      ...random.pick([...Object.values(BAD_CHANGES), () => ({ image: IMAGES.broken })])(spec),
+      rollout: { progressDeadlineSeconds: random.pick([0, 10, 30]) },
+    })),
+    revert: edit(() => ({ suspend: undefined, mode: undefined, rollout: undefined, ...first })),
     autoscale: edit((spec, { random }) => {
       const autoscale = {
         minReplicas: leastStores(spec),

@@ -7,7 +7,7 @@
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
 import type { Expiries } from "../../certificates/index.js";
-import type { Plan } from "../../plan/index.js";
+import { ROLLOUT_FAILED, type Plan } from "../../plan/index.js";
 import type { ClusterIdentity } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
 import { createBackupMetrics, createStandbyMetrics, gaugesIn } from "./backups/metrics.js";
@@ -36,6 +36,7 @@ export function createPlatformMetrics(registry: Registry) {
     ready: gauge("rhea_cluster_stores_ready", "Serving stores"),
     isReady: gauge("rhea_cluster_ready", "1 if the Ready condition is true"),
     isBlocked: gauge("rhea_cluster_blocked", "Actions that are blocked"),
+    rolloutFailed: gauge("rhea_cluster_rollout_failed", "1 while a change is undone because a member did not serve"),
     regions: gauge("rhea_cluster_regions", "Regions"),
     underReplicated: gauge("rhea_cluster_regions_under_replicated", "Under-replicated regions"),
     noQuorum: gauge("rhea_cluster_regions_no_quorum", "Regions without a quorum"),
@@ -63,7 +64,9 @@ export function createPlatformMetrics(registry: Registry) {
       gauges.wanted.set(labels, status.autoscale?.wantedStores ?? storesWanted);
       gauges.ready.set(labels, status.replicas ?? 0);
       gauges.isReady.set(labels, isReady(status) ? 1 : 0);
-      gauges.isBlocked.set(labels, status.blocked?.length ?? 0);
+      const condition = (name: string) => status.conditions?.find(({ type }) => type === name);
+      gauges.isBlocked.set(labels, condition("Blocked")?.status === "False" ? 0 : (status.blocked?.length ?? 0));
+      gauges.rolloutFailed.set(labels, Number(condition("Stalled")?.reason === ROLLOUT_FAILED));
       if (status.regions !== undefined) {
         gauges.regions.set(labels, status.regions.total);
         gauges.underReplicated.set(labels, status.regions.underReplicated);

@@ -255,6 +255,12 @@ export interface FailoverSpec {
   readonly maxReplacements?: number;
 }
 
+/** RolloutSpec controls rolling restarts. */
+export interface RolloutSpec {
+  /** Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A member that is replaying its log is not interrupted. 0 disables the deadline. Defaults to 600. */
+  readonly progressDeadlineSeconds?: number;
+}
+
 /** AuditSpec configures the audit log. A change triggers a rolling restart. */
 export interface AuditSpec {
   /** Write a JSON line for each write, bulk read, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false. */
@@ -669,6 +675,8 @@ export interface RheaClusterSpec {
   readonly regions?: RegionsSpec;
   /** FailoverSpec controls when a store is declared dead and replaced. */
   readonly failover?: FailoverSpec;
+  /** RolloutSpec controls rolling restarts. */
+  readonly rollout?: RolloutSpec;
   /** AuditSpec configures the audit log. A change triggers a rolling restart. */
   readonly audit?: AuditSpec;
   /** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately. */
@@ -2819,6 +2827,19 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "int32",
               "minimum": 0,
               "maximum": 99
+            }
+          }
+        },
+        "rollout": {
+          "description": "RolloutSpec controls rolling restarts.",
+          "type": "object",
+          "properties": {
+            "progressDeadlineSeconds": {
+              "description": "Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A member that is replaying its log is not interrupted. 0 disables the deadline. Defaults to 600.",
+              "type": "integer",
+              "format": "int32",
+              "minimum": 0,
+              "maximum": 86400
             }
           }
         },

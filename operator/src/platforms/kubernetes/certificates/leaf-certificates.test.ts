@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { createRandom } from "@rhea/testkit";
 import { createCa, issue } from "../../../certificates/index.js";
-import { observed, view } from "../../../plan/testing/plan-fixture.js";
-import type { ClusterObjects } from "../observe/cluster-objects.js";
+import type { ProcessState } from "../../../plan/index.js";
+import { RUNNING, observed, record, view } from "../../../plan/testing/plan-fixture.js";
 import { desiredLeaves } from "./leaf-certificates.js";
 import { makeFixture } from "../testing/platform-fixture.js";
 
@@ -11,11 +11,14 @@ describe("wanted certificates", () => {
   it("omit a user's first one while a rollout is held", () => {
     const objects = makeFixture({ users: [{ name: "app", grants: [] }] }).objects();
     const config = { ...view().config, users: { list: objects.desired.users } };
-    const hasUser = (given: ClusterObjects) =>
-      desiredLeaves(given, observed({ view: view({ config }) }), [], () => false).some(
-        ({ commonName }) => commonName === "app",
-      );
-    assert.deepEqual([hasUser(objects), hasUser({ ...objects, pausedRollout: {} })], [true, false]);
+    const hasUser = (process: ProcessState) =>
+      desiredLeaves(
+        objects,
+        observed({ view: view({ config }), stores: [record(0, { process })] }),
+        [],
+        () => false,
+      ).some(({ commonName }) => commonName === "app");
+    assert.deepEqual([hasUser(RUNNING), hasUser({ kind: "running", sinceMs: 0, outdated: "image" })], [true, false]);
   });
 
   it("are valid for the IP addresses in dnsNames @slow", async () => {

@@ -27,7 +27,7 @@ const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
  * ones, and for its clients.
  */
 export function desiredLeaves(
-  { identity, desired, pausedRollout }: ClusterObjects,
+  { identity, desired }: ClusterObjects,
   { pds, stores, view, wallMs }: Observed,
   actions: readonly Action[],
   hasSecret: (name: string) => boolean,
@@ -43,8 +43,7 @@ export function desiredLeaves(
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
   // A version without users treats any certificate as an administrator's, so a user's first one waits until PD has the
   // user and no rollout is pending.
-  const isRolledOut =
-    pausedRollout === undefined && [...pds, ...stores].every(({ process }) => !("outdated" in process));
+  const isRolledOut = [...pds, ...stores].every(({ process }) => !("outdated" in process));
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
   const ofEtcd =

@@ -6,14 +6,14 @@ import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { startsClosed, startsFromBackups } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
-import type { Action, MemberRecord, Observed, MemberPlacement } from "../../../plan/index.js";
+import type { Action, MemberRecord, Observed } from "../../../plan/index.js";
 import {
   buildPdPod,
   buildRheaStore,
   buildStorePod,
   claimName,
   tlsSecretName,
-  withTemplateOf,
+  podInputOf,
   withPlacement,
   type Component,
 } from "../../../specs/index.js";
@@ -42,12 +42,12 @@ export async function execute(context: ExecuteContext, action: Action): Promise<
   switch (action.kind) {
     case "addPd":
     case "startPd":
-      return start(context, "pd", action.name, action.isFirst, action.placement);
+      return start(context, "pd", action);
     case "addStore":
       await ensureRecord(context, action.name, action.ordinal);
-      return start(context, "store", action.name, false, action.placement);
+      return start(context, "store", action);
     case "startStore":
-      return start(context, "store", action.name, false, action.placement);
+      return start(context, "store", action);
     case "stopProcess":
     case "restartProcess": // once its pod is gone, the plan starts it
       return stop(context, action.name);
@@ -81,10 +81,9 @@ async function ensureRecord({ objects, writer }: ExecuteContext, name: string, o
 async function start(
   context: ExecuteContext,
   component: Component,
-  name: string,
-  isFirst: boolean,
-  placement?: MemberPlacement,
+  action: Extract<Action, { kind: `${"add" | "start"}${string}` }>,
 ): Promise<void> {
+  const { name, placement, revision } = action;
   const { objects, writer } = context;
   const pod = objects.pods[component].get(name);
   const record = recordOf(context, name);
@@ -98,12 +97,10 @@ async function start(
   }
   if (!(await ensureClaims(context, component, name, record))) return;
   const { identity, desired } = objects;
-  const image = imageForPods(objects);
+  const isFirst = "isFirst" in action && action.isFirst;
   const isInitialised = record?.initialised === true;
-  const fallback = objects.isPausedByQuota === true && !isInitialised ? undefined : objects.pausedRollout?.[component];
-  const wanted = objects.podSettings[component];
-  const podSettings = fallback === undefined ? wanted : withTemplateOf(wanted, fallback);
-  const common = { cluster: identity, desired, name, image, podSettings };
+  const specified = { desired, image: imageForPods(objects), podSettings: objects.podSettings[component] };
+  const common = { cluster: identity, name, ...(revision === undefined ? specified : podInputOf(revision, desired)) };
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);
   const { spec } = objects.object;

@@ -11,6 +11,10 @@ import { abortsReconcile } from "./writer.js";
 /** An older observation is not acted on. */
 export const MAX_OBSERVATION_AGE_MS = 5_000;
 
+const PASSING_CODES: readonly RheaError["code"][] = ["CONF_CHANGE_BUSY", "NOT_LEADER", "UNAVAILABLE"];
+/** PD's refusals of a new peer that end by themselves. They have no code of their own. */
+const PASSING_REFUSAL = /peers being added|snapshots in progress|no statistics yet/;
+
 /**
  * Executes the actions, which are independent, and continues after a failure. Starts come first, because they need no
  * PD and may bring it up. Once PD is unreachable, further calls to it are skipped.
@@ -40,14 +44,26 @@ export async function executeActions(
       if (isRefused) rememberRefusal(context, action.name, message);
       // The spec does not ask for a member that only improves the spread, and the plan withdraws it.
       const isRefusedWrite = isRefused && action.placement?.isOptional !== true;
-      failed.push({ object: objectOf(action), reason: `${what} failed: ${code}: ${message}`, isRefusedWrite });
-      if (reconcilerState.failures.get(what) !== message)
+      const blocked = { ...reportFailure(action, { code, message }), isRefusedWrite };
+      failed.push(blocked);
+      if (blocked.isWaiting !== true && reconcilerState.failures.get(what) !== message)
         deps.logger.log("warn", "action failed", { cluster: objects.key, action: what, code, error: message });
     }
   }
   reconcilerState.failures = failures;
   recordActionEvents(context, done);
   return failed;
+}
+
+/** The plan reports an outage of PD, so a single call that misses PD only waits. */
+function reportFailure(action: Action, { code, message }: Pick<RheaError, "code" | "message">): Blocked {
+  const object = objectOf(action);
+  const isWaiting = isPdAction(action) && (PASSING_CODES.includes(code) || PASSING_REFUSAL.test(message));
+  if (action.kind !== "replacePeer")
+    return { object, reason: `${describeStep(action)} failed: ${code}: ${message}`, isWaiting };
+  const why = message.replace(/^region \d+( \([\d,]+\))?: /, "");
+  const outcome = isWaiting ? "waits to be replaced" : `is not replaced: ${code}`;
+  return { object, reason: `its peer on ${action.fromName} ${outcome}: ${why}`, isWaiting };
 }
 
 /** Whether the plan is recent and for the current generation. */

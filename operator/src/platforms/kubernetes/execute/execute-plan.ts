@@ -143,9 +143,9 @@ async function syncOwnedObjects({
   plan: planned,
   writer,
 }: ReconcileContext): Promise<Refused> {
-  const services = await syncServices(caches, objects, observed, writer);
+  const services = await syncServices(caches, objects, observed, writer, planned.revisions);
   const policies = await syncObjects(caches, objects, planned, writer, settings.namespace);
-  const members = await syncMembers(caches, objects, observed, writer);
+  const members = await syncMembers(caches, objects, observed, writer, planned.revisions);
   const unpersisted = [...services, ...members.unpersisted].map((refused) => ({
     ...refused,
     reason: `${refused.reason}; until this is written nothing is stopped or deleted`,

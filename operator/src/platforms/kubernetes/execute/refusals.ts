@@ -21,7 +21,13 @@ export function isQuotaRefusal(message: string): boolean {
 /** Reports a write that failed with `code`. OPERATION_REFUSED means that a foreign object has the name. */
 export function failedWrite(object: string, reason: string, code: RheaError["code"]): Blocked {
   const isLasting = isRejection({ code }) || code === "OPERATION_REFUSED";
-  return { object, reason, isRefusedWrite: true, ...(isLasting ? {} : { isTransient: true }) };
+  return {
+    object,
+    reason,
+    isRefusedWrite: true,
+    ...(isLasting ? {} : { isTransient: true }),
+    ...(code === "KUBE_CONFLICT" ? { isWaiting: true } : {}),
+  };
 }
 
 /**

@@ -2,8 +2,9 @@
  * Syncs each member's objects: its RheaStore, its pod's metadata, and its claims' metadata and size. Writes only what
  * differs.
  */
+import { defined } from "../../../defined.js";
 import { RESOURCES, type PersistentVolumeClaim } from "../../../kube/index.js";
-import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../../plan/index.js";
+import { hasLeft, type Blocked, type MemberRecord, type Observed, type Plan } from "../../../plan/index.js";
 import {
   DEFAULT_CLASS,
   INITIALISED_ANNOTATION,
@@ -14,11 +15,13 @@ import {
   claimAnnotations,
   claimName,
   extraClaimMetadata,
+  isGuestOwner,
   labelsOf,
   metadataPatch,
   annotatedClusterId,
   ownedBy,
   podMetadataPatch,
+  servedAnnotation,
   type Component,
 } from "../../../specs/index.js";
 import { isOwnedByPredecessor, type ClusterObjects } from "../observe/cluster-objects.js";
@@ -31,7 +34,10 @@ import { resizeOf } from "./claim-size.js";
 
 /** Writes that were refused. */
 export interface Refused {
-  /** Writes of state that must outlive a pod: its ordinal, and that it has served. They block stops and deletions. */
+  /**
+   * Writes of state that must outlive a pod: its ordinal, and that and how it has served. They block stops and
+   * deletions.
+   */
   readonly unpersisted: readonly Blocked[];
   readonly others: readonly Blocked[];
 }
@@ -42,6 +48,7 @@ export async function syncMembers(
   objects: ClusterObjects,
   observed: Observed,
   writer: Writer,
+  revisions?: Plan["revisions"],
 ): Promise<Refused> {
   const unpersisted: Blocked[] = [];
   const others: Blocked[] = [];
@@ -57,7 +64,8 @@ export async function syncMembers(
         if (claim === undefined || claim.metadata?.deletionTimestamp !== undefined) continue;
         const patch = (change: object) =>
           attempt(name, () => writer.patch(RESOURCES.persistentVolumeClaims, claim, change));
-        const metadata = claimMetadata(objects, component, { name, initialised }, claim, storage.className);
+        const served = defined({ servedRevision: volume === "data" ? revisions?.served.get(name) : undefined });
+        const metadata = claimMetadata(objects, component, { name, initialised, ...served }, claim, storage.className);
         const extra = metadataPatch(extraClaimMetadata(objects.identity, storage.metadata), claim.metadata);
         const resize = resizeOf(claim, storage.size, caches.storageclasses.store);
         if (resize.kind === "impossible") others.push({ object: name, reason: resize.why });
@@ -108,7 +116,9 @@ async function syncPod(
     labels: labelsOf(identity, component, name),
     // Otherwise the first member, restarted on a wiped volume, would bootstrap a second PD.
     ...(component === "pd" && initialised ? { annotations: { [INITIAL_STATE_ANNOTATION]: "existing" } } : {}),
-    ...(hasOwner ? {} : { ownerReferences: ownedBy(identity) }),
+    ...(hasOwner
+      ? {}
+      : { ownerReferences: [...(metadata.ownerReferences ?? []).filter(isGuestOwner), ...ownedBy(identity)] }),
   };
   const { template } = component === "pd" ? desired.pdPod : desired.storePod;
   return patchFirstAccepted(
@@ -121,7 +131,7 @@ async function syncPod(
 function claimMetadata(
   objects: ClusterObjects,
   component: Component,
-  { name, initialised: isInitialised }: Pick<MemberRecord, "name" | "initialised">,
+  { name, initialised: isInitialised, servedRevision }: Pick<MemberRecord, "name" | "initialised" | "servedRevision">,
   claim: PersistentVolumeClaim,
   className = DEFAULT_CLASS,
 ): object | undefined {
@@ -138,6 +148,7 @@ function claimMetadata(
   const wanted = {
     ...(isOurs ? claimAnnotations(identity) : {}),
     ...(lacksRequestedClass(claim) ? { [REQUESTED_CLASS_ANNOTATION]: className } : {}),
+    ...(servedRevision && servedAnnotation(identity, servedRevision)),
     ...(isInitialised ? { [INITIALISED_ANNOTATION]: "true" } : {}),
     ...(isInitialised && component === "store" && hasLogVolume(objects, name)
       ? { [LOG_VOLUME_ANNOTATION]: "true" }

@@ -8,6 +8,8 @@ import {
   buildNetworkPolicy,
   buildService,
   hasSameUserKeys,
+  rolloutAnnotation,
+  type Component,
 } from "../../../specs/index.js";
 import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { Caches } from "../deps.js";
@@ -16,17 +18,24 @@ import { isSubset } from "../subset.js";
 import { attempt, type Writer } from "./writer.js";
 
 /**
- * Syncs the headless Services, which also persist the next ordinals. Returns the rejected writes. They block all stops
- * and deletions of members, so objects that hold no such state belong in `syncObjects`.
+ * Syncs the headless Services, which also persist the next ordinals and the rollouts. Returns the rejected writes. They
+ * block all stops and deletions of members, so objects that hold no such state belong in `syncObjects`.
  */
 export async function syncServices(
   { services }: Pick<Caches, "services">,
-  { identity, desired }: ClusterObjects,
+  { identity, desired, podSettings }: ClusterObjects,
   { nextPdOrdinal, nextOrdinal }: Observed,
   writer: Writer,
+  revisions?: Plan["revisions"],
 ): Promise<readonly Blocked[]> {
-  const ofPd = identity.pdCluster === undefined ? [buildService(identity, "pd", nextPdOrdinal, desired)] : [];
-  const wanted = [...ofPd, buildService(identity, "store", nextOrdinal, desired)];
+  const build = (component: Component, ordinal: number) => {
+    const rollout = revisions && rolloutAnnotation(revisions.rollouts[component], podSettings[component]);
+    return buildService(identity, component, ordinal, desired, rollout);
+  };
+  const wanted = [
+    ...(identity.pdCluster === undefined ? [build("pd", nextPdOrdinal)] : []),
+    build("store", nextOrdinal),
+  ];
   return ensureAll(services.store, RESOURCES.services, wanted, writer);
 }
 

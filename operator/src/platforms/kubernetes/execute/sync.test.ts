@@ -196,7 +196,7 @@ describe("a changed podTemplate", () => {
   it("is rolled out to one store at a time, even if the quota is full", async () => {
     const { evicted, recreate } = await change({});
     assert.deepEqual(evicted, [1]);
-    assert.equal((await recreate())["changed"], "yes");
+    assert.equal((await recreate())["changed"], undefined, "the rollout has not reached it");
     const full = new RheaError("KUBE_FORBIDDEN", "exceeded quota: q, requested: pods=1, used: pods=4, limited: pods=4");
     assert.deepEqual((await change({}, full)).evicted, [1]);
   });

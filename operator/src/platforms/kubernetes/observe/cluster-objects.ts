@@ -6,6 +6,7 @@ import {
   CLUSTER_LABEL,
   CLUSTER_KEY_ANNOTATION,
   COMPONENT_LABEL,
+  isGuestOwner,
   podSettingsOf,
   type ClusterIdentity,
   type Component,
@@ -29,14 +30,6 @@ export interface ClusterObjects {
   readonly defaultImage: string;
   /** By component, the settings whose change restarts pods. See specs/pod-settings.ts. */
   readonly podSettings: Readonly<Record<Component, PodSettings>>;
-  /**
-   * Present while no pod may restart for changed settings. By component, the settings whose template new pods get
-   * meanwhile. A component has a key, possibly with the value undefined, exactly if its own dry run failed: records.ts
-   * tests for PD's key.
-   */
-  readonly pausedRollout?: Readonly<Partial<Record<Component, PodSettings | undefined>>>;
-  /** Only a quota pauses the rollout, so the settings are valid, and new members get them. */
-  readonly isPausedByQuota?: boolean;
   /** By name. */
   readonly pods: Readonly<Record<Component, ReadonlyMap<string, Pod>>>;
   readonly claims: Readonly<Record<Component, ReadonlyMap<string, PersistentVolumeClaim>>>;
@@ -54,7 +47,9 @@ export interface ClusterObjects {
 
 /** Whether an object is owned by a deleted RheaCluster of the same name, and so awaits garbage collection. */
 export function isOwnedByPredecessor({ metadata }: KubeObject, uid: string): boolean {
-  const owners = (metadata?.ownerReferences ?? []).filter(({ kind }) => kind === "RheaCluster");
+  const owners = (metadata?.ownerReferences ?? []).filter(
+    (owner) => owner.kind === "RheaCluster" && !isGuestOwner(owner),
+  );
   return owners.length > 0 && !owners.some((owner) => owner.uid === uid);
 }
 

@@ -8,8 +8,9 @@ import { readClocks } from "../times.js";
 import { gatherObjects, liveCluster, type ClusterObjects } from "./cluster-objects.js";
 import { observe } from "./observe.js";
 import { detectDeletedPods, observeAdministrator, pollPd } from "./pd-connection.js";
+import { observeRollouts } from "./revisions.js";
 import { observeSharedPd } from "./shared-pd.js";
-import { checkTemplates, pauseRollout, reportTemplates } from "./template-check.js";
+import { checkTemplates, reportTemplates } from "./template-check.js";
 
 export interface Observation extends Pick<ReconcileContext, "reconcilerState" | "times" | "objects" | "observed"> {
   /** The pod settings that failed their dry run. */
@@ -30,10 +31,11 @@ export async function observeCluster(deps: PlatformDeps, before: ClusterObjects)
   // The dry run above checked the pod templates of the earlier generation only.
   if (object.metadata.generation !== before.object.metadata?.generation) return { requeueAfterMs: 0 };
   const times = readClocks(clock);
-  const objects = pauseRollout(gatherObjects(before.key, object, caches, settings), templates);
+  const objects = gatherObjects(before.key, object, caches, settings);
   if (detectDeletedPods(objects, reconcilerState)) return { requeueAfterMs: 0 };
   const observed = {
     ...observe(deps, objects, reconcilerState, view, times),
+    ...observeRollouts(caches, objects, templates),
     ...observeSharedPd(deps, objects),
     ...observeAdministrator(deps, objects),
   };

@@ -57,9 +57,20 @@ export function findProblem(
       why: `its container cannot be created (${waiting.reason}: ${sentence(waiting.message)}): see kubectl describe pod ${pod.metadata?.name ?? ""}`,
     };
   }
-  return waiting === undefined
-    ? undefined
-    : { cause: "starting", why: `its container is being created (${waiting.reason ?? "waiting"}): wait` };
+  if (waiting === undefined) return undefined;
+  return {
+    cause: "starting",
+    why: `its container is being created (${waiting.reason ?? "waiting"}): ${mountAdvice(pod)}`,
+  };
+}
+
+/** A pod's status does not tell a missing Secret or ConfigMap from a slow start. */
+function mountAdvice({ spec }: Pod): string {
+  const mounted = (spec?.volumes ?? []).flatMap(({ name, secret, configMap }) => {
+    if (secret !== undefined && name !== "tls" && name !== "pd-trust") return `Secret ${secret.secretName ?? ""}`;
+    return configMap === undefined ? [] : `ConfigMap ${configMap.name ?? ""}`;
+  });
+  return mounted.length === 0 ? "wait" : `if this lasts, check that it can mount ${mounted.join(", ")}`;
 }
 
 /** Finds the init container or native sidecar that Rhea's container waits for. They run again after a node's reboot. */

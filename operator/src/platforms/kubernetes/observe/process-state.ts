@@ -24,6 +24,7 @@ import { awaitsVolumeRestore, unfinishedInitContainers } from "./restored-pods.j
 
 /** A container that runs this long is no longer in a crash loop. */
 const STABLE_RUN_MS = 30_000;
+const MAX_MESSAGE_LENGTH = 400;
 const SIGNALS: Readonly<Record<number, string>> = { 130: "SIGINT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM" };
 
 export interface ProcessStateInput {
@@ -135,8 +136,13 @@ function ended(
     atMs,
     failures: Math.max(1, wasStable ? 1 : (container?.restartCount ?? 0)),
     failingSinceMs,
-    ...defined({ oomKill: describeOomKill(pod, last) }),
+    ...defined({ oomKill: describeOomKill(pod, last), message: lastLine(last?.message) }),
   };
+}
+
+/** After a failure, the kubelet reports the end of the container's log. */
+function lastLine(text = ""): string | undefined {
+  return text.trim().split("\n").at(-1)?.slice(0, MAX_MESSAGE_LENGTH) || undefined;
 }
 
 /** The limit is the pod's own, which may come from a LimitRange or an earlier spec. */

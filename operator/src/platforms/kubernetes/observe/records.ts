@@ -36,6 +36,7 @@ import type { Times } from "../times.js";
 import { imageForPods } from "./cluster-image.js";
 import { isRheaReady } from "./readiness.js";
 import { describeWrongIdentity } from "./restored-pods.js";
+import { observeRevisions } from "./revisions.js";
 import { volumeConstraints } from "./volume-nodes.js";
 
 export interface RecordSources {
@@ -131,14 +132,13 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     caches,
     pod,
   );
-  const isReplaced =
-    constraints.nodeConflict?.cause === "excluded" && rheaContainerStatus(pod)?.state?.running !== undefined;
+  const podOutdated = outdated(objects, component, pod);
   const process = processState({
     pod,
     clusterUid: objects.identity.uid,
     claims,
     storageClasses: [...caches.storageclasses.store.values()],
-    outdated: isPaused(objects, component, isReplaced) ? undefined : outdated(objects, component, pod),
+    outdated: podOutdated,
     wrongIdentity: describeWrongIdentity(pod, objects.identity),
     times,
     runs,
@@ -151,19 +151,9 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     directory: directoryOf(claims, volumesOf(objects, component, name).length, process),
     ...defined({ host, allowedHosts: allowedHostsOf(pod) }),
     ...constraints,
+    ...observeRevisions(objects, component, name, podOutdated),
     ...(image === undefined ? {} : { image, version: tagOf(image) }),
   };
-}
-
-/** A quota pauses only restarts. Otherwise a replacement would cancel itself by taking the spare quota. */
-function isPaused(
-  { pausedRollout, isPausedByQuota }: ClusterObjects,
-  component: Component,
-  isReplaced: boolean,
-): boolean {
-  if (pausedRollout === undefined) return false;
-  const awaitsPd = component === "store" && "pd" in pausedRollout;
-  return isPausedByQuota !== true || !isReplaced || awaitsPd;
 }
 
 function outdated(objects: ClusterObjects, component: Component, pod: Pod | undefined): string | undefined {

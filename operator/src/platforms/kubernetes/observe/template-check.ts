@@ -1,7 +1,7 @@
 /** Tries changed pod settings in a dry run, so that no pod is deleted for a successor that would be rejected. */
 import { RheaError } from "@rhea/common";
 import { RESOURCES, rheaContainer, type Pod } from "../../../kube/index.js";
-import { mustChangeNode, type Blocked, type Observed } from "../../../plan/index.js";
+import { mustChangeNode, type Blocked, type Observed, type ObservedRollout } from "../../../plan/index.js";
 import {
   POD_SETTINGS_ANNOTATION,
   buildPdPod,
@@ -10,7 +10,6 @@ import {
   hasSameTemplate,
   parsePodSettings,
   type Component,
-  type PodSettings,
 } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -28,8 +27,7 @@ type Dependencies = Pick<PlatformDeps, "kube">;
 export interface BlockedTemplate {
   readonly component: Component;
   readonly blocked: Blocked;
-  /** If the template was rejected: the settings of a ready pod, whose template new pods get meanwhile. */
-  readonly fallback: PodSettings | undefined;
+  readonly rejection: NonNullable<ObservedRollout["rejection"]>;
 }
 
 /** Makes a request only while some pod has other settings than the spec. */
@@ -38,21 +36,13 @@ export async function checkTemplates(deps: Dependencies, objects: ClusterObjects
 }
 
 /**
- * Pauses the rollout of both components, because stores must not get a new image before PD. A blocked component keeps
- * its key even without a fallback, because records.ts tests for PD's key.
+ * A quota is not reported while members change nodes: a replacement takes the spare quota, or reports its own refusal.
+ * No store moves while PD's settings are refused.
  */
-export function pauseRollout(objects: ClusterObjects, templates: readonly BlockedTemplate[]): ClusterObjects {
-  if (templates.length === 0) return objects;
-  return {
-    ...objects,
-    pausedRollout: Object.fromEntries(templates.map(({ component, fallback }) => [component, fallback])),
-    isPausedByQuota: templates.every(({ blocked }) => isQuotaRefusal(blocked.reason)),
-  };
-}
-
-/** Reports nothing while members change nodes: a replacement takes the spare quota, or reports its own refusal. */
 export function reportTemplates(templates: readonly BlockedTemplate[], { pds, stores }: Observed): readonly Blocked[] {
-  return [...pds, ...stores].some(mustChangeNode) ? [] : templates.map(({ blocked }) => blocked);
+  const movable = templates.some(({ component }) => component === "pd") ? pds : [...pds, ...stores];
+  const isMoving = templates.every(({ rejection }) => rejection === "quota") && movable.some(mustChangeNode);
+  return isMoving ? [] : templates.map(({ blocked }) => blocked);
 }
 
 async function check(deps: Dependencies, objects: ClusterObjects, component: Component): Promise<BlockedTemplate[]> {
@@ -65,8 +55,7 @@ async function check(deps: Dependencies, objects: ClusterObjects, component: Com
   const onOldTemplate = outdated.filter(({ podSettings }) => !hasSameTemplate(podSettings, wanted));
   const isTemplateChanged = onOldTemplate.length > 0;
   const stale = isTemplateChanged ? onOldTemplate : outdated;
-  const ready = stale.find(({ pod }) => isReady(pod.status));
-  const old = ready ?? stale[0];
+  const old = stale.find(({ pod }) => isReady(pod.status)) ?? stale[0];
   if (old === undefined) return [];
   try {
     const options = { isDryRun: true, isStrict: true, timeoutMs: TIMEOUT_MS };
@@ -80,7 +69,7 @@ async function check(deps: Dependencies, objects: ClusterObjects, component: Com
     const subject = isTemplateChanged ? "the changed podTemplate or userIds" : "its successor";
     const reason = `no pod is restarted until ${subject} passes a dry run: ${message}`;
     const blocked = failedWrite(component === "pd" ? "pd" : "stores", reason, code);
-    return [{ component, blocked, fallback: isRejection({ code }) ? ready?.podSettings : undefined }];
+    return [{ component, blocked, rejection: isQuotaRefusal(message) ? "quota" : "other" }];
   }
 }
 

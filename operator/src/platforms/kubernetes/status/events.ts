@@ -22,6 +22,8 @@ import { withoutNumbers } from "../without-numbers.js";
 
 /** A wait that is shorter is not worth an event. */
 const BLOCKED_EVENT_DELAY_MS = 10_000;
+const BLOCKED = { type: "Warning", reason: "Blocked" } as const;
+const WAITING = { type: "Normal", reason: "Waiting" } as const;
 
 /** Repairs that finished earlier get no event, so that a restarted operator does not repeat them. */
 const MAX_REPAIR_AGE_MS = 60_000;
@@ -68,7 +70,7 @@ export function recordActionEvents(context: EventContext, actions: readonly Acti
 export function recordBlockedEvents(context: EventContext, blocked: readonly Blocked[], nowMs: number): void {
   const { deps, objects, reconcilerState } = context;
   const blockedSince: typeof reconcilerState.blockedSince = new Map();
-  for (const { object, reason } of blocked) {
+  for (const { object, reason, isWaiting } of blocked) {
     const dedupeKey = `${object}: ${withoutNumbers(reason)}`;
     const { sinceMs, isRecorded } = reconcilerState.blockedSince.get(dedupeKey) ?? {
       sinceMs: nowMs,
@@ -79,7 +81,7 @@ export function recordBlockedEvents(context: EventContext, blocked: readonly Blo
     if (!isDue) continue;
     const note = `${object}: ${reason}`;
     deps.logger.log("info", "blocked", { cluster: objects.key, what: note });
-    record(context, { type: "Warning", reason: "Blocked", action: "Plan", note });
+    record(context, { ...(isWaiting === true ? WAITING : BLOCKED), action: "Plan", note });
   }
   reconcilerState.blockedSince = blockedSince;
 }

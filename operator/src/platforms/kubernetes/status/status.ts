@@ -127,8 +127,8 @@ function pdMember({ observed, objects }: StatusInput, member: PdMemberStatus): P
 }
 
 /**
- * Adds the reconcile's failures to the Blocked condition. A rejected write also clears Ready, because Ready promises
- * that the whole spec is applied, including volume ownership.
+ * Adds the reconcile's failures to the Blocked condition, unless they pass by themselves. A rejected write also clears
+ * Ready, because Ready promises that the whole spec is applied, including volume ownership.
  */
 function withBlocked(
   conditions: Plan["status"]["conditions"],
@@ -138,6 +138,7 @@ function withBlocked(
   const added = blocked.filter((entry) => !plan.blocked.includes(entry));
   if (added.length === 0) return conditions;
   const messages = added.map(describeBlocked);
+  const blocking = added.filter(({ isWaiting }) => isWaiting !== true).map(describeBlocked);
   const refused = added.find(({ isRefusedWrite }) => isRefusedWrite === true);
   return conditions.map((condition) => {
     if (condition.type === "Ready" && condition.status === "True" && refused !== undefined)
@@ -147,8 +148,8 @@ function withBlocked(
         reason: refused.conditionReason ?? "WriteRefused",
         message: messages.join("; "),
       };
-    if (condition.type !== "Blocked") return condition;
-    const message = [...(condition.message === "" ? [] : [condition.message]), ...messages].join("; ");
+    if (condition.type !== "Blocked" || blocking.length === 0) return condition;
+    const message = [...(condition.message === "" ? [] : [condition.message]), ...blocking].join("; ");
     return { ...condition, status: "True", reason: "Held", message };
   });
 }

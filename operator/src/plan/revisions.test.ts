@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import { describeStep } from "./action.js";
+import type { Observed, ProcessState, StoreRecord } from "./observed.js";
+import { plan } from "./plan.js";
+import type { Revision, RolloutState } from "./revision-state.js";
+import { FAILING, NOW, observed, pdRecord, pdStore, record, view, wanted } from "./testing/plan-fixture.js";
+
+const OLD: Revision = { settings: { image: "rhea:1" }, pullSecrets: [], outdated: "image", featureLevel: 11 };
+const NEW: Revision = { settings: { image: "rhea:2" }, pullSecrets: [] };
+const READY = { kind: "running", sinceMs: NOW - 700_000, isReady: true } as const;
+const CRASHING = { ...FAILING, restartsByItself: true } as ProcessState;
+const OVERDUE = { updating: { "demo-store-0": observed().wallMs - 600_000 } };
+
+function member(podRevision: Revision | undefined, servedRevision: Revision, state: ProcessState = READY) {
+  const process = { ...state, ...(podRevision?.outdated === undefined ? {} : { outdated: podRevision.outdated }) };
+  return { process, servedRevision, ...(podRevision && { podRevision }) };
+}
+
+/** Plans an upgrade that PD has finished. Stores that are not given serve with the old image. */
+function decide(stores: readonly Partial<StoreRecord>[], state: RolloutState, more: Partial<Observed> = {}, spec = {}) {
+  const seen = observed({
+    pds: [pdRecord(0, member(NEW, NEW))],
+    stores: [0, 1, 2].map((i) => record(i, stores[i] ?? member(OLD, OLD))),
+    view: view({ featureLevel: 11 }),
+    rollouts: { pd: { state: { updating: {} } }, store: { state } },
+    ...more,
+  });
+  const { actions, revisions, status } = plan(seen, wanted({ image: "rhea:2", ...spec }), NOW);
+  const imageOf = (action: (typeof actions)[number]) =>
+    "revision" in action ? ` ${action.revision.settings["image"]}` : "";
+  return { ...revisions?.rollouts.store, steps: actions.map((each) => describeStep(each) + imageOf(each)), status };
+}
+
+describe("revisions", () => {
+  const lost = member(undefined, OLD, { kind: "stopped" });
+
+  it("give the spec's only to the member that the rollout has restarted", () => {
+    const { steps } = decide([lost, lost], { updating: { "demo-store-0": null } });
+    assert.deepEqual(steps, ["start demo-store-0", "start demo-store-1 rhea:1"]);
+  });
+
+  it("reach no store until PD has served with the image", () => {
+    const pds = [pdRecord(0, member(NEW, OLD, { ...READY, isReady: false }))];
+    assert.deepEqual(decide([], { updating: {} }, { pds }).steps, []);
+    assert.deepEqual(decide([member(OLD, OLD, CRASHING)], { updating: {} }, { pds }).steps, []);
+  });
+
+  it("offer the spec's to a member that cannot run, unless another one is failing with it", () => {
+    const broken = member(OLD, OLD, CRASHING);
+    const { steps, updating } = decide([broken], { updating: {} });
+    assert.deepEqual([steps, updating], [["restart demo-store-0"], { "demo-store-0": null }]);
+    assert.deepEqual(decide([member(NEW, OLD, CRASHING), broken], { updating: {} }).steps, []);
+  });
+
+  it("are undone at the deadline, also after a member has served for a while", () => {
+    const { steps, failure } = decide([member(NEW, OLD, { ...CRASHING, message: "no" } as ProcessState)], OVERDUE);
+    assert.deepEqual(steps, ["restart demo-store-0"]);
+    assert.match(failure?.message ?? "", /change of image.*demo-store-0.*600 s: it exited with code 1 \(no\)/);
+    const late = decide([member(NEW, NEW, CRASHING)], { updating: {} }, {}, { progressDeadlineMs: 300_000 });
+    const next = decide([member(undefined, NEW, { kind: "stopped" })], { updating: {}, failure: late.failure! });
+    assert.deepEqual([late.steps, next.steps], [["restart demo-store-0"], ["start demo-store-0 rhea:1"]]);
+  });
+
+  const host = { name: "node", state: "notReady", isCordoned: false, labels: {} } as const;
+  for (const [when, first, more, spec] of [
+    ["while the member replays its log", member(NEW, OLD, { ...READY, isReady: false }), {}, {}],
+    ["while its node is lost", { ...member(NEW, OLD, CRASHING), host }, {}, {}],
+    ["across a raised feature level", member(NEW, OLD, CRASHING), { view: view({ featureLevel: 12 }) }, {}],
+    ["while the feature level is unknown", member(NEW, OLD, CRASHING), { view: undefined }, {}],
+    ["without a deadline", member(NEW, OLD, CRASHING), {}, { progressDeadlineMs: 0 }],
+  ] as const) {
+    it(`are not undone ${when}`, () => {
+      const { steps, failure } = decide([first, member(NEW, NEW), member(NEW, NEW)], OVERDUE, more, spec);
+      assert.deepEqual([steps, failure], [[], undefined]);
+    });
+  }
+
+  it("are tried again for a new generation of the spec", () => {
+    const failed = { updating: {}, failure: { generation: 1, message: "failed" } };
+    assert.deepEqual(decide([], failed).steps, []);
+    assert.deepEqual(decide([], failed, {}, { generation: 2 }).steps, ["move leaders off demo-store-0"]);
+  });
+
+  it("let a reverted store restart before it counts as dead", () => {
+    const silent = view({ stores: [pdStore(0, { state: "down", heartbeatMsAgo: 400_000 }), pdStore(1), pdStore(2)] });
+    const good = member(NEW, NEW);
+    assert.deepEqual(decide([member(OLD, NEW, CRASHING), good, good], { updating: {} }, { view: silent }).steps, [
+      "restart demo-store-0",
+    ]);
+  });
+});

@@ -1,0 +1,52 @@
+/** Reads the revisions of members from their pods and claims, and the state of rollouts from the Services. */
+import { defined } from "../../../defined.js";
+import { rheaContainer } from "../../../kube/index.js";
+import type { MemberRecord, Observed, ObservedRollout } from "../../../plan/index.js";
+import {
+  POD_SETTINGS_ANNOTATION,
+  claimName,
+  describeDifference,
+  parsePodSettings,
+  revisionOf,
+  rolloutStateOf,
+  servedRevisionOf,
+  serviceName,
+  type Component,
+} from "../../../specs/index.js";
+import type { Caches } from "../deps.js";
+import { isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
+import type { BlockedTemplate } from "./template-check.js";
+
+/** @param outdated how the member's pod differs from the spec */
+export function observeRevisions(
+  { identity, pods, claims, podSettings }: ClusterObjects,
+  component: Component,
+  name: string,
+  outdated: string | undefined,
+): Pick<MemberRecord, "podRevision" | "servedRevision"> {
+  const wanted = podSettings[component];
+  const pod = pods[component].get(name);
+  const recorded = parsePodSettings(pod?.metadata?.annotations?.[POD_SETTINGS_ANNOTATION]);
+  const image = recorded?.["image"] ?? rheaContainer(pod)?.image ?? "";
+  const pullSecrets = (pod?.spec?.imagePullSecrets ?? []).flatMap((secret) => secret.name ?? []);
+  const isOwn = pod !== undefined && !isOwnedByPredecessor(pod, identity.uid);
+  const running = isOwn ? revisionOf({ ...(recorded ?? wanted), image }, pullSecrets) : undefined;
+  const served = servedRevisionOf(claims[component].get(claimName(name, "data")), identity);
+  return defined({
+    podRevision: running && { ...running, ...defined({ outdated }) },
+    servedRevision: served && { ...served, ...defined({ outdated: describeDifference(served.settings, "", wanted) }) },
+  });
+}
+
+export function observeRollouts(
+  { services }: Pick<Caches, "services">,
+  { identity, podSettings }: ClusterObjects,
+  templates: readonly BlockedTemplate[],
+): Pick<Observed, "rollouts"> {
+  const rolloutOf = (component: Component): ObservedRollout => {
+    const service = services.store.get(`${identity.namespace}/${serviceName(identity, component)}`);
+    const rejection = templates.find((each) => each.component === component)?.rejection;
+    return { state: rolloutStateOf(service, podSettings[component]), ...defined({ rejection }) };
+  };
+  return { rollouts: { pd: rolloutOf("pd"), store: rolloutOf("store") } };
+}

@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { parse } from "yaml";
+import { createRandom } from "@rhea/testkit";
+import { resolveCluster, type RheaCluster } from "../api/index.js";
+import { buildPdPod } from "./pd-pod.js";
+import { podSettingsOf } from "./pod-settings.js";
+import type { PodInput } from "./pod.js";
+import {
+  podInputOf,
+  revisionOf,
+  rolloutAnnotation,
+  rolloutStateOf,
+  servedAnnotation,
+  servedRevisionOf,
+} from "./revision.js";
+import { buildStorePod } from "./store-pod.js";
+
+const cluster = { name: "demo", namespace: "ns", uid: "u", clusterId: 1 };
+const { spec: full } = parse(
+  readFileSync(new URL("../../../examples/kubernetes/full.yaml", import.meta.url), "utf8"),
+) as RheaCluster;
+const config = {
+  ...full.config,
+  raft: { tickMs: 90, electionTicks: 9, heartbeatTicks: 3 },
+  changelog: { keepSeconds: 7, maxBytes: 9e6 },
+};
+const FULL = { ...full, config, audit: { enabled: true, reads: true } };
+/** The same, without any field that restarts pods. */
+const BARE = { ...FULL, pd: {}, stores: { replicas: 3 }, config: {}, audit: {}, etcd: {}, procedures: {}, plugins: {} };
+
+describe("a pod of an earlier revision", () => {
+  for (const component of ["pd", "store"] as const) {
+    it(`is the pod that its spec gave: ${component}`, () => {
+      const build = (input: Pick<PodInput, "desired" | "image" | "podSettings">) => {
+        const all = { ...input, cluster, name: `demo-${component}-0`, hasLogVolume: false };
+        const served = { isFirst: false, isInitialised: true, hasServed: true, others: [] };
+        return (component === "pd" ? buildPdPod({ ...all, ...served }) : buildStorePod(all)).spec;
+      };
+      for (const [spec, next] of [
+        [FULL, BARE],
+        [BARE, FULL],
+      ] as const) {
+        const podSettings = podSettingsOf({ spec }, component, "rhea:1");
+        const annotations = servedAnnotation(cluster, revisionOf(podSettings, [])!);
+        const revision = servedRevisionOf({ metadata: { annotations } }, cluster)!;
+        assert.deepEqual(
+          build(podInputOf(revision, resolveCluster({ spec: next }, 2))),
+          build({ desired: resolveCluster({ spec }, 1), image: "rhea:1", podSettings }),
+        );
+      }
+    });
+  }
+
+  it("keeps the Secrets that pulled its image", () => {
+    const desired = resolveCluster({ spec: { ...BARE, image: "new/rhea:2", imagePullSecrets: [{ name: "new" }] } }, 1);
+    assert.deepEqual(podInputOf(revisionOf({ image: "old/rhea:1" }, ["old"])!, desired).desired.imagePullSecrets, [
+      "new",
+      "old",
+    ]);
+  });
+});
+
+describe("the annotations of a rollout", () => {
+  const settings = podSettingsOf({ spec: FULL }, "store", "rhea:1");
+  const state = { updating: { a: 5, b: null }, failure: { generation: 2, message: "why" } };
+  const annotations = {
+    ...rolloutAnnotation(state, settings),
+    ...servedAnnotation(cluster, revisionOf(settings, [])!),
+  };
+
+  it("apply only to the same settings and the same RheaCluster", () => {
+    const object = { metadata: { annotations } };
+    assert.deepEqual(rolloutStateOf(object, settings), state);
+    assert.deepEqual(rolloutStateOf(object, { ...settings, restartedAt: "now" }), { updating: {} });
+    assert.equal(servedRevisionOf(object, { ...cluster, uid: "recreated" }), undefined);
+  });
+
+  it("are read without an error when they are damaged", () => {
+    const random = createRandom(Number(process.env["SEED"] ?? 1));
+    const damage = (text: string) => {
+      const at = random.int(text.length);
+      return text.slice(0, at) + random.pick(["", "0", '"', "[", "}", "null"]) + text.slice(at + random.int(4));
+    };
+    for (let i = 0; i < 300; i++) {
+      const metadata = {
+        annotations: Object.fromEntries(Object.entries(annotations).map(([key, text]) => [key, damage(text)])),
+      };
+      assert.equal(typeof rolloutStateOf({ metadata }, settings).updating, "object");
+      const revision = servedRevisionOf({ metadata }, cluster);
+      if (revision !== undefined) assert.ok(podInputOf(revision, resolveCluster({ spec: BARE }, 1)).image);
+    }
+  });
+});

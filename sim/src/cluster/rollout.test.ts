@@ -1,0 +1,157 @@
+import assert from "node:assert/strict";
+import type { RheaClusterSpec } from "@rhea/operator";
+import { RESOURCES } from "@rhea/operator/kube";
+import { LOCAL_CLASS, NETWORK_CLASS } from "../kubernetes/nodes/volumes.js";
+import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
+import { createCluster } from "./testing/quiet-cluster.js";
+import { BAD_CHANGES, split } from "./user.js";
+
+async function readyCluster({ className = NETWORK_CLASS, pds = 3, stores = 3, deadline = 40 } = {}) {
+  const cluster = createCluster({ replicas: stores, storage: { className } });
+  const { sim, status, until } = cluster;
+  const pd = { replicas: pds, storage: { className } };
+  sim.spec = {
+    ...sim.spec,
+    image: IMAGES.first,
+    pd,
+    rollout: { progressDeadlineSeconds: deadline },
+  } as RheaClusterSpec;
+  await cluster.settle();
+  const condition = (name: string) => status().conditions?.find(({ type }) => type === name);
+  const names = () => sim.pods.map(({ metadata }) => metadata?.name ?? "").sort();
+  const before = names();
+  const down = () => before.filter((name) => !sim.isAlive(name));
+  const uidOf = (name: string) => sim.server.find(RESOURCES.pods, keyOf(name))?.metadata?.uid;
+  return {
+    ...cluster,
+    condition,
+    down,
+    uids: () => names().map(uidOf),
+    edit: (change: object) => void (sim.spec = { ...sim.spec, ...change }),
+    untilUndone: () =>
+      until(
+        () =>
+          condition("Stalled")?.reason === "RolloutFailed" && down().length === 0 && names().join() === before.join(),
+      ),
+    preempt: async (name: string) => {
+      const uid = uidOf(name);
+      sim.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
+      await until(() => ![uid, undefined].includes(uidOf(name)) && sim.isAlive(name));
+    },
+    /** Collects the messages of Blocked and Stalled from now on. */
+    alarms: () => {
+      const messages = new Set<string>();
+      sim.server.onChange(({ plural }) => {
+        for (const each of plural === "rheaclusters" ? [condition("Blocked"), condition("Stalled")] : [])
+          if (each?.status === "True") messages.add(each.message);
+      });
+      return messages;
+    },
+  };
+}
+
+describe("a bad change", function () {
+  this.timeout(120_000);
+
+  const CASES = [
+    ["crashingSetting", NETWORK_CLASS, /podTemplate.*demo-store-0.*exited with code/],
+    ["missingImage", NETWORK_CLASS, /image.*demo-pd-\d.*cannot be pulled/],
+    ["missingSecret", NETWORK_CLASS, /podTemplate.*demo-store-0.*Secret absent/],
+    ["impossibleAffinity", NETWORK_CLASS, /podTemplate.*demo-store-0.*cannot be scheduled/],
+    ["impossibleAffinity", LOCAL_CLASS, /podTemplate.*demo-store-3.*cannot be scheduled/],
+  ] as const;
+  for (const [change, className, cause] of CASES) {
+    it(`stops at one pod and is undone: ${change} on ${className} volumes ${change === "crashingSetting" ? "@slow" : "@long"}`, async () => {
+      const cluster = await readyCluster({ className, deadline: 90 });
+      const { sim, edit, wait, down, preempt, condition, uids } = cluster;
+      edit(BAD_CHANGES[change](sim.spec));
+      await wait(10_000);
+      sim.server.amend(RESOURCES.rheaClusters, CLUSTER, KUBECTL.manager, () => ({ status: null }));
+      await preempt("demo-store-2");
+      await preempt(["demo-pd-2", "demo-pd-1"].find((name) => sim.isAlive(name)) ?? "");
+      await cluster.upgradeOperator(sim.defaultImage);
+      assert.ok(down().length <= 1, down().join());
+      assert.notEqual(condition("Stalled")?.reason, "RolloutFailed");
+      await cluster.untilUndone();
+      assert.match(condition("Stalled")?.message ?? "", cause);
+      assert.equal(condition("Ready")?.status, "False");
+      const undone = uids();
+      await cluster.upgradeOperator(sim.defaultImage);
+      assert.deepEqual([uids(), cluster.images()], [undone, [IMAGES.first]]);
+    });
+  }
+
+  it("withdraws a PD member that was to move to nodes that do not exist @long", async () => {
+    const { sim, edit, untilUndone, preempt } = await readyCluster({ className: LOCAL_CLASS });
+    edit({ pd: { ...sim.spec.pd, nodeSelector: { pool: "absent" } } });
+    await preempt("demo-pd-2");
+    await untilUndone();
+  });
+
+  it("is undone on a sole PD member, tried again on request, and gives way to a good one @slow", async () => {
+    const { sim, edit, untilUndone, until, down, settle, images } = await readyCluster({ pds: 1 });
+    edit({ image: IMAGES.broken });
+    await untilUndone();
+    const metadata = { annotations: { "rheakv.io/restarted-at": "now" } };
+    sim.server.amend(RESOURCES.rheaClusters, CLUSTER, KUBECTL.manager, () => ({ metadata }));
+    await until(() => down().length > 0);
+    await untilUndone();
+    edit({ image: IMAGES.next });
+    await settle();
+    assert.deepEqual(images(), [IMAGES.next]);
+  });
+
+  it("does not reach a replacement, and without a deadline waits for a revert, which replaces no store @slow", async () => {
+    const { sim, edit, wait, until, down, loseDisk, settle } = await readyCluster({ pds: 1, stores: 5, deadline: 0 });
+    const { spec } = sim;
+    edit(BAD_CHANGES.crashingSetting(spec));
+    await until(() => down().length === 1);
+    const { stores, regions } = sim.groundTruth.refresh();
+    const used = [...regions.values()].flatMap(({ peers }) => peers.map(({ storeId }) => storeId));
+    const lost = stores.find(({ name, storeId }) => !used.includes(storeId) && sim.isAlive(name))?.name ?? "";
+    await loseDisk(lost);
+    await until(() => sim.isAlive("demo-store-5"));
+    await wait(60_000);
+    assert.deepEqual(down(), ["demo-store-0", lost]);
+    sim.spec = spec;
+    await settle();
+    assert.equal(
+      sim.server.find(RESOURCES.services, keyOf("demo-stores"))?.metadata?.annotations?.["rheakv.io/next-ordinal"],
+      "6",
+    );
+  });
+});
+
+describe("Blocked and Stalled @slow", function () {
+  this.timeout(120_000);
+
+  for (const pds of [1, 3]) {
+    it(`stay false during an upgrade with ${pds} PD members`, async () => {
+      const { edit, settle, alarms } = await readyCluster({ pds });
+      const raised = alarms();
+      edit({ image: IMAGES.next });
+      await settle();
+      assert.deepEqual([...raised], []);
+    });
+  }
+
+  it("stay false while members with a lost disk or node are replaced, also if PD makes repairs wait", async () => {
+    const { sim, wait, until, settle, alarms, loseDisk, status } = await readyCluster();
+    while (sim.groundTruth.refresh().regions.size < 8) await wait(split(sim) === undefined ? 100 : 2_000);
+    await settle();
+    const raised = alarms();
+    const waits = new Set<string>();
+    sim.server.onChange(() => status().blocked?.forEach(({ object, reason }) => waits.add(`${object}: ${reason}`)));
+    for (const name of ["demo-store-1", "demo-pd-1"]) await loseDisk(name).then(settle);
+    const node = sim.server.find(RESOURCES.pods, keyOf("demo-store-0"))?.spec?.nodeName ?? "";
+    sim.machines.lose(node);
+    sim.kubelets.powerOff(node);
+    await until(() => sim.groundTruth.hasLeft("demo-store-0"));
+    await settle();
+    assert.deepEqual([...raised], []);
+    assert.match(
+      [...waits].join("\n"),
+      /^region \d+: its peer on demo-store-\d waits to be replaced: no store.*being added/m,
+    );
+  });
+});

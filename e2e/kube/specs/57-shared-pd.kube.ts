@@ -33,7 +33,7 @@ describe("clusters that share a placement driver", () => {
     assert.equal(await (await host().connect()).get("whose"), undefined);
   });
 
-  it("a guest notices neither the deletion of another nor that of the host", async () => {
+  it("a guest notices neither the deletion of another nor that of the host in the foreground", async () => {
     const pods = async () =>
       [...(await stays().pods()), ...(await host().pods("pd"))].map(({ metadata, status }) => [
         metadata.uid,
@@ -43,7 +43,10 @@ describe("clusters that share a placement driver", () => {
     const admin = await host().admin();
     const client = await stays().connect({ pd: [host().pdAddress] });
     const load = await startLoad(client, { writers: 1, pauseMs: 50 });
-    await Promise.all([goes().remove(), lane.remove("RheaCluster", "host")]);
+    await Promise.all([
+      goes().remove(),
+      lane.kubectl(["delete", "rheacluster/host", "--cascade=foreground", "--wait=false"]),
+    ]);
     await until(
       "PD has one guest",
       async () => (await admin.guests()).map(({ name }) => name).join() === "stays",
@@ -65,5 +68,7 @@ describe("clusters that share a placement driver", () => {
   it("the host goes with its last guest", async () => {
     await stays().remove();
     await until("the host is gone", async () => (await host().get()) === undefined, 60_000);
+    const left = () => lane.kubectl(["get", "pod,pvc,secret,service,pdb,networkpolicy", "-o", "name"]);
+    await until("nothing is left", async () => (await left()) === "", 60_000, { describe: left });
   });
 });

@@ -5,14 +5,22 @@ import { createRandom } from "@rhea/testkit";
 import type { RheaClusterSpec } from "../../../api/index.js";
 import { createCa } from "../../../certificates/index.js";
 import { RESOURCES, type KubeClient, type KubeObject, type Resource } from "../../../kube/index.js";
-import { CLUSTER_ID_ANNOTATION, buildNetworkPolicy, buildStorePod, labelsOf } from "../../../specs/index.js";
+import {
+  CLUSTER_ID_ANNOTATION,
+  buildNetworkPolicy,
+  buildStorePod,
+  guestOwner,
+  labelsOf,
+  ownedBy,
+} from "../../../specs/index.js";
 import { gatherObjects } from "../observe/cluster-objects.js";
 import { CLUSTERS } from "../deps.js";
 import { ReconcilerState } from "../reconciler-state.js";
 import { SHARED_PD_FINALIZER } from "../observe/guests-of.js";
 import { observeSharedPd, externalTrustBundles } from "../observe/shared-pd.js";
 import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
-import { makeFixture } from "../testing/platform-fixture.js";
+import { syncRetention } from "./retention.js";
+import { makeFixture, metadataOf } from "../testing/platform-fixture.js";
 
 const ID = 42;
 const GUEST = { metadata: { name: "orders", namespace: "ns", uid: "guest-1" }, status: { clusterId: ID } };
@@ -162,6 +170,37 @@ describe("a host's guests", () => {
     assert.equal(host.objects().desired.suspend, true);
     host.drop("rheaclusters", "orders");
     assert.deepEqual(await finalizers(), ["other"]);
+  });
+
+  it("own its PD's objects with it, except claims that are retained or orphaned", async () => {
+    const host = makeHost();
+    const CLAIMS = RESOURCES.persistentVolumeClaims;
+    const ownerReferences = ownedBy(host.objects().identity);
+    const owners = async (resource: Resource<KubeObject>, name: string) => {
+      await syncRetention(host.caches, host.objects(), host.writer);
+      return host.get(resource, name)?.metadata?.ownerReferences?.map((owner) => owner.name);
+    };
+    const own = () => {
+      host.edit(CLUSTERS, "demo", { spec: { deletionPolicy: "Delete" } });
+      for (const name of ["data-demo-pd-0", "data-demo-store-0"])
+        host.put(CLAIMS, { metadata: metadataOf(name, { ownerReferences }) });
+      return owners(CLAIMS, "data-demo-pd-0");
+    };
+    for (const name of ["demo-pd-0", "demo-store-0"])
+      host.put(RESOURCES.pods, { metadata: metadataOf(name, { ownerReferences }) });
+    host.putGuest();
+    assert.deepEqual(await own(), ["demo", "orders"]);
+    assert.deepEqual(await owners(RESOURCES.pods, "demo-pd-0"), ["demo", "orders"]);
+    assert.deepEqual(await owners(RESOURCES.pods, "demo-store-0"), ["demo"]);
+    host.edit(CLUSTERS, "demo", { spec: { deletionPolicy: "Retain" } });
+    assert.deepEqual(await owners(CLAIMS, "data-demo-pd-0"), []);
+    await own();
+    host.edit(CLUSTERS, "demo", { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } });
+    host.edit(CLAIMS, "data-demo-pd-0", { metadata: { ownerReferences: [guestOwner(GUEST.metadata)] } });
+    assert.deepEqual(await owners(CLAIMS, "data-demo-pd-0"), ["orders"]);
+    assert.ok(host.objects().claims.pd.has("data-demo-pd-0"));
+    host.edit(CLAIMS, "data-demo-store-0", { metadata: { ownerReferences: [] } });
+    assert.deepEqual(await owners(CLAIMS, "data-demo-pd-0"), []);
   });
 
   it("reach the host's PD, and know it by the host's CA", () => {

@@ -157,12 +157,15 @@ async function observeUncached(
   const key = keyOf(observed.object);
   const find = <T extends KubeObject>(resource: Resource<T>, name: string) =>
     kube.find(resource, { ...key, name }, limits);
+  // A deletion needs no Secrets, and that of a watched namespace takes the right to read them.
+  const isDeleted = observed.object.metadata?.deletionTimestamp !== undefined;
+  const findSecret = (name: string) => (isDeleted ? Promise.resolve(undefined) : find(RESOURCES.secrets, name));
   const names = keyspaceSecretNames(observed.object);
   const [object, live, client, issuer] = await Promise.all([
     find(KEYSPACES, key.name),
     findCluster({ kube, limits }, observed),
-    find(RESOURCES.secrets, names.client),
-    find(RESOURCES.secrets, names.issuer),
+    findSecret(names.client),
+    findSecret(names.issuer),
   ]);
   if (object === undefined || object.metadata?.uid !== observed.object.metadata?.uid) return undefined;
   const cluster = gather(deps, live);

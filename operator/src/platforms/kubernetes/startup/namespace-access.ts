@@ -2,7 +2,8 @@
 import { RheaError } from "@rhea/common";
 import { delay } from "../../../kube/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { CLUSTERS } from "../deps.js";
+import { STORES } from "../deps.js";
+import { releaseNamespace } from "./release-namespace.js";
 
 const RETRY_MS = 5_000;
 const ADVICE =
@@ -14,25 +15,24 @@ export interface NamespaceController extends ClusterController {
 }
 
 /** Starts `controller` once its namespace can be read, and says once why it cannot. */
-export function whenAccessible(
-  { kube, scheduler, logger, namespace }: ClusterControllerOptions,
-  controller: ClusterController,
-): NamespaceController {
+export function whenAccessible(options: ClusterControllerOptions, controller: ClusterController): NamespaceController {
+  const { kube, scheduler, logger, namespace } = options;
   if (namespace === undefined) return controller;
   const closing = new AbortController();
   const { signal } = closing;
   const failures = new Set<string>();
   const canList = async (): Promise<boolean> => {
     try {
-      await kube.list(CLUSTERS, { namespace, signal });
+      await kube.list(STORES, { namespace, signal }); // only the Role allows this
       failures.clear();
       return true;
     } catch (thrown) {
       if (signal.aborted) throw thrown;
       const { code, message } = RheaError.from(thrown);
-      const why = code === "KUBE_FORBIDDEN" ? ADVICE : "its RheaClusters cannot be listed yet";
+      const why = code === "KUBE_FORBIDDEN" ? ADVICE : "its objects cannot be listed yet";
       if (!failures.has(code)) logger.log("warn", `namespace ${namespace} is not served: ${why}`, { error: message });
       failures.add(code);
+      if (code === "KUBE_FORBIDDEN") await releaseNamespace(options, namespace, signal);
       return false;
     }
   };

@@ -85,3 +85,4 @@ export { auditActorOf, auditAddressOf } from "./audit/event.js";
 export type { AuditActor, AuditCounts, AuditEvent, AuditLog, AuditResult, AuditTarget } from "./audit/event.js";
 export { CERTIFICATE_EXPIRY } from "./certificate-expiry.js";
 export type { CertificateExpiry } from "./certificate-expiry.js";
+export { withoutStoreAdvice } from "./store-advice.js";

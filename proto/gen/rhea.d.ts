@@ -3262,6 +3262,8 @@ export interface Handshake {
   toStoreId: number;
   address: string;
   logEnd: number;
+  directoryId: Uint8Array;
+  hasJoined: boolean;
 }
 export interface HandshakeInit {
   readonly protocolVersion?: number | undefined;
@@ -3273,6 +3275,8 @@ export interface HandshakeInit {
   readonly toStoreId?: number | undefined;
   readonly address?: string | undefined;
   readonly logEnd?: number | undefined;
+  readonly directoryId?: Uint8Array | undefined;
+  readonly hasJoined?: boolean | undefined;
 }
 export declare const Handshake: MessageCodec<Handshake, HandshakeInit>;
 export interface ProcessCondition {

@@ -6077,6 +6077,8 @@ function readHandshake(r) {
   let $toStoreId = 0;
   let $address = "";
   let $logEnd = 0;
+  let $directoryId = NO_BYTES;
+  let $hasJoined = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -6089,12 +6091,14 @@ function readHandshake(r) {
       case 56: $toStoreId = r.uint64(); break;
       case 66: $address = r.stringVerify(); break;
       case 72: $logEnd = r.uint64(); break;
+      case 82: $directoryId = r.bytes(); break;
+      case 88: $hasJoined = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd };
+  return { protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd, directoryId: $directoryId, hasJoined: $hasJoined };
 }
-function writeHandshake({ protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd }, w = new Writer()) {
+function writeHandshake({ protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd, directoryId: $directoryId, hasJoined: $hasJoined }, w = new Writer()) {
   if ($protocolVersion != null && $protocolVersion !== 0) w.uint32(8).uint32($protocolVersion);
   if ($clusterId != null && $clusterId !== 0) w.uint32(16).uint64($clusterId);
   if ($storeId != null && $storeId !== 0) w.uint32(24).uint64($storeId);
@@ -6104,6 +6108,8 @@ function writeHandshake({ protocolVersion: $protocolVersion, clusterId: $cluster
   if ($toStoreId != null && $toStoreId !== 0) w.uint32(56).uint64($toStoreId);
   if ($address != null && $address !== "") w.uint32(66).string($address);
   if ($logEnd != null && $logEnd !== 0) w.uint32(72).uint64($logEnd);
+  if ($directoryId != null && $directoryId.length > 0) w.uint32(82).bytes($directoryId);
+  if ($hasJoined != null && $hasJoined !== false) w.uint32(88).bool($hasJoined);
   return w;
 }
 export const Handshake = { encode: writeHandshake, decode: (bytes) => readHandshake(readerOf(bytes)) };

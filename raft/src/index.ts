@@ -64,6 +64,7 @@ export type {
 export { createRaftHost } from "./node/index.js";
 export type {
   AdmissionSettings,
+  DirectoryCheckSettings,
   StaleDiskCheckSettings,
   CommittedConfChange,
   CommittedEntry,

@@ -3,16 +3,15 @@
  * embedded node would then join as an additional store.
  */
 import { dirname, join } from "node:path";
-import { RheaError, type Disk } from "@rhea/common";
+import { RheaError, withoutStoreAdvice, type Disk } from "@rhea/common";
 import { identityIn } from "@rhea/store";
 import type { NodePlan } from "../plan.js";
 import type { Folders } from "./folders.js";
 
-const STORE_ADVICE = /[;:,] (?:or )?replace (?:it|this store|the store) under a new name/;
-
 /** Replaces the store's advice in an error, and returns any other error as it is. `storeId`: 0 if unknown. */
 export function withNodeAdvice(error: RheaError, plan: NodePlan, folders: Folders, storeId: number): RheaError {
-  if (!STORE_ADVICE.test(error.message)) return error;
+  const cause = withoutStoreAdvice(error.message);
+  if (cause === undefined) return error;
   const own = [...new Set([folders.dataDir, dirname(folders.logDir)])].join(" and ");
   const id = storeId === 0 ? "ID, as rheactl stores lists it" : storeId;
   const remedy =
@@ -22,7 +21,7 @@ export function withNodeAdvice(error: RheaError, plan: NodePlan, folders: Folder
       : "this node cannot rejoin without PD: while the other nodes have a quorum, copy the keys to a new cluster, " +
         'with the program under "Move keys between modes" in the README of @rhea/embedded';
   const message =
-    `embed: ${error.message.replace(STORE_ADVICE, "")}. ` +
+    `embed: ${cause}. ` +
     `Check dbPath and raftDataPath, and that their volumes are mounted. If the data are lost, ${remedy}`;
   return new RheaError(error.code, message, { cause: error, details: error.details });
 }

@@ -169,7 +169,7 @@ export class RaftLog {
     const last = this.lastIndex();
     if (last < index) {
       throw new InvariantError(
-        `commit index ${index} is beyond the last index ${last}: the log has lost what it had acknowledged (a power cut with sync: false?): ` +
+        `commit index ${index} is beyond the last index ${last}: the log has lost what it had acknowledged (a lost directory, or a power cut with sync: false?): ` +
           "remove this peer from its group and add a new one on an empty directory",
       );
     }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
+import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { folderPerTest, freePort, polling } from "@rhea/testkit";
@@ -153,7 +154,7 @@ describe("the members of a raft server", function () {
       await counted(1);
       await stop(a);
       rmSync(pathOf(lost), { recursive: true });
-      const message = /is there\. Check .* removePeer for .* empty both .*data and .*log, start with `join: true`/;
+      const message = /is there;.* Check .* removePeer for .* empty both .*data and .*log, start with `join: true`/;
       for (const join of [false, true])
         await assert.rejects(start(a, { peers, join, ...apart }), { code: "DISK_LOST", message });
 
@@ -164,6 +165,63 @@ describe("the members of a raft server", function () {
       await counted(1);
     });
   }
+
+  it("refuse a member that begins again in an empty directory, also after their own restart @slow", async () => {
+    const peers = indexOne(a, b, c);
+    await Promise.all([a, b, c].map((address) => start(address, { peers })));
+    for (const address of [b, c])
+      await until("a transfer", () => cli.transferLeader(1, peers, parsePeer(address)).then(() => true));
+    await stop(c);
+    await write();
+    await counted(1);
+    await Promise.all([a, b].map(stop));
+    rmSync(pathOf(b), { recursive: true });
+    await start(c, { peers });
+    // Its incarnation overtakes the lost one.
+    for (let boot = 0; boot < 3; boot++) {
+      const error = await new Promise<Error>((onFatal, reject) => void start(b, { peers, onFatal }).catch(reject));
+      assert.match(error.message, /has run with another directory.*start with `join: true`/);
+      await until("its start", () => running.get(b));
+      await stop(b);
+    }
+    await start(a, { peers });
+    await counted(1);
+
+    await cli.removePeer(1, peers, parsePeer(b));
+    rmSync(pathOf(b), { recursive: true });
+    await start(b, { join: true });
+    await cli.addPeer(1, peers, parsePeer(b));
+    await counted(1);
+  });
+
+  it("keep their data if later processes begin from a longer list @slow", async () => {
+    const warnings: string[] = [];
+    const logger = {
+      ...silentLogger,
+      isEnabled: () => true,
+      log: (_: string, text: string) => void warnings.push(text),
+    };
+    await start(a, { peers: indexOne(a), logger: { ...logger, child: () => logger } });
+    await write();
+    await counted(1);
+    await Promise.all([b, c].map((address) => start(address, { peers: indexOne(a, b, c) })));
+    await until("a warning", () => warnings.find((text) => text.includes("another list of members")));
+    assert.ok(!warnings.some((text) => text.includes("was removed from")));
+    assert.deepEqual(addressesOf(nodeAt(a).listPeers()), [a]);
+  });
+
+  it("refuse an ID that would name nobody, or a second member", async () => {
+    await Promise.all([a, b].map((address) => start(address, { peers: indexOne(a, b) })));
+    await Promise.all([c, d].map((address) => start(address, { peers: `${c}:1,${d}:2` })));
+    const leaderOf = (...group: string[]) =>
+      until("a leader", () => group.map(nodeAt).find(({ isLeader }) => isLeader));
+    for (const given of [1, parsePeer(`${b}:1`) as never])
+      await assert.rejects((await leaderOf(a, b)).removePeer(given), {
+        code: "INVALID_ARGUMENT",
+        message: /listPeers/,
+      });
+    await assert.rejects((await leaderOf(c, d)).addPeer(parsePeer(`${a}:2`)), { message: /use a new peer id/ });
+  });
 
   it("give the same steps for a damaged identity", async () => {
     await start(a, { peers: a });

@@ -212,6 +212,11 @@ export class IncarnationRegistry {
     return this.#save();
   }
 
+  /** Resolves when no write is left. Never settles if the disk fails. */
+  flush(): Promise<void> {
+    return this.#queued ?? this.#writing;
+  }
+
   async #waitUntilSaved(storeId: number): Promise<void> {
     while (this.#unsaved.has(storeId)) await (this.#queued ?? this.#writing);
   }

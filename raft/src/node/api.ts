@@ -4,6 +4,7 @@
  */
 export type {
   AdmissionSettings,
+  DirectoryCheckSettings,
   StaleDiskCheckSettings,
   HostLimits,
   DiskSpace,

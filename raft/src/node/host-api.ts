@@ -118,6 +118,19 @@ export interface AdmissionSettings {
 /** The preferred name of {@link AdmissionSettings}. */
 export type StaleDiskCheckSettings = AdmissionSettings;
 
+/**
+ * Refuses a process that has lost its directory and begun again as a first member, since it has forgotten its votes
+ * and entries. That process stops with STALE_IDENTITY if it has nothing to lose.
+ */
+export interface DirectoryCheckSettings {
+  /** Random, and fixed for the life of this process's directory. */
+  readonly id: Uint8Array;
+  /** Whether all groups here were added by their leaders. Such a directory may replace another at its address. */
+  hasJoined(): boolean;
+  /** Records the directories of other processes. */
+  readonly known: IncarnationRegistry;
+}
+
 /** What a host needs. */
 export interface RaftHostOptions {
   /** Processes of different clusters refuse each other. */
@@ -143,6 +156,8 @@ export interface RaftHostOptions {
   readonly staleDiskCheck?: StaleDiskCheckSettings | undefined;
   /** The former name of `staleDiskCheck`, which takes precedence. */
   readonly admission?: AdmissionSettings | undefined;
+  /** Enables a weaker check that delays no group, for hosts without `staleDiskCheck`. */
+  readonly directoryCheck?: DirectoryCheckSettings | undefined;
   /** The opened log. Its owner closes it, after the host. */
   readonly log: RaftLog;
   /** Where snapshots are staged. */

@@ -75,7 +75,16 @@ class Host implements RaftHost, GroupHost<Group> {
     const { address = "", staleDiskCheck = options.admission } = options;
     const durableFrame = (): number | undefined =>
       staleDiskCheck && (staleDiskCheck.durableFrame?.() ?? log.durableFrame?.());
-    const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
+    const local = {
+      clusterId,
+      storeId,
+      incarnation,
+      bootNonce,
+      featureLevel,
+      address,
+      durableFrame,
+      directory: options.directoryCheck,
+    };
     this.#handshaker = new Handshaker(local, staleDiskCheck?.lives, options.storeName);
     const groups = (): Iterable<Group> => this.#groups.values();
     this.#resolve = addressResolver(options, this.#handshaker, groups);
@@ -303,9 +312,15 @@ class Host implements RaftHost, GroupHost<Group> {
       },
       onUp: (id) => this.#quiescer.onReachable(id),
       onStale: (error) => {
-        if (this.#staleDisk.isEnabled) this.#loop.fail(error);
+        if (this.#staleDisk.isEnabled || this.#isUnusedBootstrap()) this.#loop.fail(error);
       },
     });
+  }
+
+  /** Whether this process began as a first member, and no leader has given it an entry. */
+  #isUnusedBootstrap(): boolean {
+    const groups = [...this.#groups.values()];
+    return this.options.directoryCheck?.hasJoined() === false && groups.every((group) => group.status().lastIndex <= 1);
   }
 
   #createStaleDiskCheck(settings: RaftHostOptions["staleDiskCheck"], logger: Logger): StaleDiskCheck {

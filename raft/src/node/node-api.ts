@@ -242,8 +242,8 @@ export interface RaftNode {
   apply(task: Task): void;
   /**
    * Resolves once everything committed before the call is applied here; one shared round per group and Ready cycle. On
-   * followers it asks the leader. Rejects with NOT_LEADER, SHUTTING_DOWN, or LEADER_NOT_AVAILABLE: without a response
-   * for two election timeouts, or if the read index is not applied here within ten.
+   * followers it asks the leader. Rejects with NOT_LEADER, SHUTTING_DOWN, or LEADER_NOT_AVAILABLE: at once if no
+   * leader is known, without a response for two election timeouts, or if the read index is not applied here within ten.
    */
   readIndex(): Promise<void>;
   /**

@@ -8,7 +8,7 @@ import { readUserLog } from "./clients/user-log.js";
 import type { Group } from "./group.js";
 import { describeNode, nodeMetrics } from "./reports/node-report.js";
 import * as goals from "./members/conf-goals.js";
-import { identify, identifyAll } from "./members/peer-ids.js";
+import { identify, identifyAll, requirePeerId } from "./members/peer-ids.js";
 
 export class NodeHandle implements RaftNode {
   readonly groupId: number;
@@ -110,7 +110,7 @@ export class NodeHandle implements RaftNode {
   }
 
   removePeer(peerId: PeerId): Promise<void> {
-    return this.group.admin.change((present) => goals.removePeerGoal(present, peerId));
+    return this.group.admin.change((present) => goals.removePeerGoal(present, requirePeerId(present.members, peerId)));
   }
 
   changePeers(peers: readonly PeerInfo[], options?: ChangeOptions): Promise<void> {
@@ -129,7 +129,12 @@ export class NodeHandle implements RaftNode {
   }
 
   removeLearners(peerIds: readonly PeerId[]): Promise<void> {
-    return this.group.admin.change((present) => goals.removeLearnersGoal(present, peerIds));
+    return this.group.admin.change((present) =>
+      goals.removeLearnersGoal(
+        present,
+        peerIds.map((peerId) => requirePeerId(present.members, peerId)),
+      ),
+    );
   }
 
   resetLearners(peers: readonly PeerInfo[]): Promise<void> {

@@ -25,6 +25,9 @@ export interface LocalIdentity {
    * that would make a stale disk look current.
    */
   readonly durableFrame: () => number | undefined;
+  readonly directory?:
+    | { readonly id: Uint8Array; hasJoined(): boolean; readonly known: IncarnationRegistry }
+    | undefined;
 }
 
 /**
@@ -66,6 +69,7 @@ export class Handshaker {
   /** Forgets a store that has no replicas left, so that it may rejoin with an empty disk. */
   forget(storeId: number): void {
     this.#incarnations.forget(storeId);
+    this.local.directory?.known.forget(storeId);
   }
 
   /**
@@ -73,7 +77,7 @@ export class Handshaker {
    * wait for that, or a rollback of the sender's disk could go undetected after both stores restart.
    */
   whenRecorded(storeId: number): Promise<void> | undefined {
-    return this.#incarnations.whenDurable(storeId);
+    return (this.local.directory?.known ?? this.#incarnations).whenDurable(storeId);
   }
 
   /** Whether a checked handshake is still from its store's newest known boot. */
@@ -89,7 +93,7 @@ export class Handshaker {
 
   /** The first message to `toStoreId`. */
   handshake(toStoreId: number): HandshakeInit {
-    const { clusterId, storeId, incarnation, bootNonce, featureLevel, address } = this.local;
+    const { clusterId, storeId, incarnation, bootNonce, featureLevel, address, directory } = this.local;
     return {
       protocolVersion: PROTOCOL_VERSION,
       clusterId,
@@ -100,6 +104,7 @@ export class Handshaker {
       toStoreId,
       address,
       logEnd: this.#logEnd,
+      ...(directory && { directoryId: directory.id, hasJoined: directory.hasJoined() }),
     };
   }
 
@@ -125,17 +130,32 @@ export class Handshaker {
     const name = this.#nameOf?.(handshake.storeId);
     if (caller !== undefined && name !== undefined && caller.name !== name)
       return new RheaError("PERMISSION_DENIED", `${callerUri(caller)} may not speak for ${from}, which is ${name}`);
-    const { incarnation, bootNonce } = handshake;
-    if (handshake.storeId === 0 || incarnation > MAX_INCARNATION || bootNonce.length > MAX_NONCE_BYTES) {
+    const { incarnation, bootNonce, directoryId } = handshake;
+    if (
+      handshake.storeId === 0 ||
+      incarnation > MAX_INCARNATION ||
+      bootNonce.length + directoryId.length > MAX_NONCE_BYTES
+    ) {
       const boot = `incarnation ${incarnation} with a boot nonce of ${bootNonce.length} bytes`;
       return new RheaError(
         "INVALID_ARGUMENT",
         `${from} says that it is in ${boot}: that is impossible, check the caller`,
       );
     }
-    const refusal = this.#incarnations.meet(handshake.storeId, handshake);
+    const refusal = this.#checkDirectory(handshake) ?? this.#incarnations.meet(handshake.storeId, handshake);
     if (refusal === undefined && handshake.address !== "") this.#addresses.set(handshake.storeId, handshake.address);
     return refusal;
+  }
+
+  #checkDirectory({ storeId, address, directoryId, hasJoined }: Handshake): RheaError | undefined {
+    const known = this.local.directory?.known;
+    if (known === undefined || directoryId.length === 0) return undefined;
+    // The registry holds a directory as a boot that never changes.
+    const directory = { incarnation: 1, bootNonce: directoryId };
+    if (hasJoined && !known.isNewest(storeId, directory)) known.forget(storeId);
+    if (known.meet(storeId, directory) === undefined) return undefined;
+    const why = "has run with another directory, and so has forgotten its votes and entries";
+    return new RheaError("STALE_IDENTITY", `the member at ${address} ${why}; replace it`);
   }
 
   /** Like `check`, and also verifies that the responder is the store that was dialled. */

@@ -13,7 +13,7 @@ import { encodeChangeContext } from "./change-context.js";
  * Peer IDs that a leader assigns are above this number, so that they never reuse the IDs that `firstPeers` gives
  * to initial members. IDs that a caller chooses are not checked against it.
  */
-const FIRST_ASSIGNED_ID = 1_000;
+export const FIRST_ASSIGNED_ID = 1_000;
 
 /** A whole configuration to reach. A peer id of 0 stands for "whoever is on that store, else a new one". */
 export interface Goal {

@@ -5,7 +5,10 @@
  * if it can be. The address always decides which member is meant.
  */
 import { createHash } from "node:crypto";
+import { RheaError } from "@rhea/common";
+import type { PeerId } from "../../core/types.js";
 import type { PeerInfo } from "../peer-info.js";
+import { FIRST_ASSIGNED_ID } from "./conf-plan.js";
 
 /** The members of a group, as far as somebody knows them. */
 export type Configuration = readonly PeerInfo[];
@@ -49,18 +52,38 @@ export function firstPeers(configuration: Configuration): PeerInfo[] {
 }
 
 /**
- * Returns a peer of a request under the ID of the member at its address. A peer that is no member keeps its index only
- * if that can be its ID, and otherwise gets 0, for the leader to assign one. `named` are all peers of the request.
- * Changes nothing in a group whose store IDs do not come from addresses.
+ * Returns a peer of a request under the ID of the member at its address. A peer that is no member keeps its index as
+ * its ID, unless the group shares one index: it then gets 0, for the leader to assign an ID. `named` are all peers of
+ * the request. Changes nothing in a group whose store IDs do not come from addresses.
  */
 export function identify(members: readonly PeerInfo[], peer: PeerInfo, named: readonly PeerInfo[] = []): PeerInfo {
   if (!isNamedByAddress(peer) || !members.every(isNamedByAddress)) return peer;
   const member = members.find(({ storeId }) => storeId === peer.storeId);
   if (member !== undefined) return { ...peer, peerId: member.peerId };
-  const isTaken = [...members, ...named].some((other) => other !== peer && other.peerId === peer.peerId);
-  const isShared = peer.peerId <= MAX_SHARED_INDEX && members.every(({ peerId }) => peerId > MAX_SHARED_INDEX);
-  return isTaken || isShared ? { ...peer, peerId: 0 } : peer;
+  if (members.some(isRenumbered)) return peer.peerId <= MAX_SHARED_INDEX ? { ...peer, peerId: 0 } : peer;
+  // A group that began with one member, as `a:1:1`, may grow with that index too.
+  const indexed = [...members, ...named].filter(
+    (other) => other !== peer && other.peerId > 0 && other.peerId <= MAX_SHARED_INDEX,
+  );
+  const isShared = indexed.length > 0 && indexed.every(({ peerId }) => peerId === peer.peerId);
+  return isShared ? { ...peer, peerId: 0 } : peer;
 }
+
+/**
+ * Returns the ID that a caller gave for a member.
+ * @throws RheaError INVALID_ARGUMENT if it is no number, or an index that the members share, and so would name nobody.
+ */
+export function requirePeerId(members: readonly PeerInfo[], peerId: PeerId): PeerId {
+  const isSharedIndex = peerId <= MAX_SHARED_INDEX && members.every(isNamedByAddress) && members.some(isRenumbered);
+  if (Number.isInteger(peerId) && !isSharedIndex) return peerId;
+  const what = isSharedIndex ? "is an index that the members share" : "is no peer ID";
+  throw new RheaError(
+    "INVALID_ARGUMENT",
+    `${JSON.stringify(peerId)} ${what}: take the member's peerId from listPeers()`,
+  );
+}
+
+const isRenumbered = ({ peerId }: PeerInfo): boolean => peerId > MAX_SHARED_INDEX && peerId < FIRST_ASSIGNED_ID;
 
 /** {@link identify} for each peer of a list. */
 export function identifyAll(members: readonly PeerInfo[], named: readonly PeerInfo[]): PeerInfo[] {

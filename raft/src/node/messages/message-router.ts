@@ -145,7 +145,8 @@ export class MessageRouter {
     const group = this.#options.groups.get(wire.groupId);
     if (group === undefined || isFromItsStore(group, fromStore, wire)) return group;
     const { groupId, fromPeer } = wire;
-    this.#logger.log("warn", "dropped a message: its sender is on another store", { groupId, fromPeer, fromStore });
+    const why = "its sender is on another store; the two may have begun with different lists of members";
+    this.#logger.log("warn", `dropped a message: ${why}`, { groupId, fromPeer, fromStore });
     return undefined;
   }
 

@@ -12,6 +12,7 @@ import {
   type IdentityDirectories,
 } from "../../identity/identity.js";
 import { watchIdentity } from "../../identity/identity-watch.js";
+import { IncarnationRegistry } from "../../identity/incarnation-registry.js";
 import { openLog } from "../../log/index.js";
 import { createRaftHost, resolveLimits } from "../../node/index.js";
 import type { RaftServer, RaftServerEnvironment, RaftServerOptions } from "./api.js";
@@ -32,37 +33,33 @@ export function openRaftServer(
   unlock: () => Promise<void>,
 ): Promise<RaftServer> {
   const { clusterId, storeId, address } = settings;
-  const { disk, net, clock, scheduler, rng, logger } = env;
+  const { net, rng } = env;
   const failure = watchFailure(settings, options, env);
   const { onFatal } = failure;
   return withClosers(async (closers) => {
     closers.add(unlock);
-    const { log, incarnation } = await openStorage(settings, options, env, failure, closers).catch((error: unknown) => {
+    const opening = openStorage(settings, options, env, failure, closers).catch((error: unknown) => {
       throw error instanceof RheaError ? withReplacementAdvice(error, settings) : error;
     });
+    const { log, incarnation, uuid, known } = await opening;
     const { tickMs, electionTicks } = resolveLimits(options.limits);
     const electionMs = tickMs * electionTicks;
-    const groups = new ServedGroups({ settings, disk, scheduler, logger, log, removalGraceMs: electionMs, onFatal });
+    const groups = new ServedGroups({ ...env, settings, log, removalGraceMs: electionMs, onFatal });
     const host = createRaftHost({
       clusterId,
       storeId,
       incarnation,
       address,
       log,
-      disk,
-      net,
-      clock,
-      scheduler,
-      rng,
-      logger,
+      ...env,
       bootNonce: rng.bytes(16),
       featureLevel: FEATURE_LEVEL,
       snapshotDirectory: `${settings.dataDirectory}/staging`,
       limits: options.limits,
       readOnly: options.readOnly,
+      directoryCheck: { id: Buffer.from(uuid, "hex"), hasJoined: () => groups.hasJoined, known },
       onUnknownPeer: (message) => groups.onUnknownPeer(message),
-      // Somebody has a newer peer on this store in its configuration: the one here missed its own removal.
-      onNewerPeer: ({ groupId }) => groups.onRemoved(groupId),
+      onNewerPeer: (message) => groups.onNewerPeer(message),
       onRemoved: (groupId) => groups.onRemoved(groupId),
       onReplicatorStateChange: (change) => options.onReplicatorStateChange?.(change),
       onFatal,
@@ -149,7 +146,9 @@ async function openStorage(
     const incarnations = `incarnation ${log.newestIncarnation}, but the data only by ${previousIncarnation}`;
     throw new RheaError("DISK_LOST", `${logDirectory}: the log was written by ${incarnations}: one of them is stale`);
   }
-  return { log, incarnation };
+  const known = await IncarnationRegistry.open({ disk, directory: dataDirectory, onFailed: failure.onFatal });
+  closers.add(() => (failure.error === undefined ? known.flush() : undefined));
+  return { log, incarnation, uuid, known };
 }
 
 async function claim(directories: IdentityDirectories, settings: Settings, { rng }: RaftServerEnvironment) {

@@ -2,7 +2,7 @@
  * Starts the groups of a standalone raft server. Each is bootstrapped, restarted from storage, or waits to be added by
  * its leader. The log decides which, never the options: a peer that has existed here is never bootstrapped again.
  */
-import { RheaError, type Environment } from "@rhea/common";
+import { RheaError, rateLimitedLogger, type Environment, type Logger } from "@rhea/common";
 import { EMPTY_CONF_STATE } from "../../core/index.js";
 import type { GroupLifecycle, RaftLog } from "../../log/index.js";
 import type { GroupOptions, PeerInfo, RaftHost, RaftNode, UnknownPeerMessage } from "../../node/api.js";
@@ -12,7 +12,7 @@ import { readFirstMembers, removeFirstMembers, writeFirstMembers } from "./first
 import { requireElectable, type GroupSettings, type Settings } from "./settings.js";
 import { confirmedMembers, withOwnAddress } from "./shared-index.js";
 
-export interface ServedGroupsOptions extends Pick<Environment, "disk" | "scheduler" | "logger"> {
+export interface ServedGroupsOptions extends Pick<Environment, "disk" | "clock" | "scheduler" | "logger"> {
   readonly settings: Settings;
   readonly log: RaftLog;
   /** How long a removed peer keeps running, so that its last responses are delivered. */
@@ -25,10 +25,14 @@ export class ServedGroups {
   readonly #groups: ReadonlyMap<number, GroupSettings>;
   readonly #failed = new Map<number, RheaError>();
   readonly #removing = new Set<number>();
+  /** The groups that began here from a list of first members. */
+  readonly #bootstrapped = new Set<number>();
+  readonly #warnings: Logger;
   #host: RaftHost | undefined;
 
   constructor(options: ServedGroupsOptions) {
     this.#options = options;
+    this.#warnings = rateLimitedLogger(options.logger, options.clock);
     this.#groups = new Map(options.settings.groups.map((group) => [group.groupId, group]));
   }
 
@@ -41,6 +45,7 @@ export class ServedGroups {
       const lifecycle = log.group(groupId)?.lifecycle;
       try {
         const start = await this.#planStart(group, lifecycle);
+        if (start !== undefined && start.peers.length > 0) this.#bootstrapped.add(groupId);
         if (start !== undefined) host.createGroup(this.#groupOptions(group, start.peerId, start.peers));
         else logger.log("info", "group is waiting to be added", { groupId });
       } catch (error) {
@@ -50,6 +55,11 @@ export class ServedGroups {
         logger.log("error", "group cannot start here", { groupId, code: failure.code, why: failure.message });
       }
     }
+  }
+
+  /** Whether no group here began from a list of first members. */
+  get hasJoined(): boolean {
+    return this.#bootstrapped.size === 0;
   }
 
   /** Returns a group's peer; throws why there is none. */
@@ -78,6 +88,21 @@ export class ServedGroups {
     this.#host?.createGroup(this.#groupOptions(group, toPeer, []), { index: 0, term: 0 });
   }
 
+  /**
+   * A member that calls a newer peer here shows that this one has missed its removal. Any other sender may belong to
+   * another group of the same ID, and must not cost this one its data.
+   */
+  onNewerPeer({ groupId, fromStore }: UnknownPeerMessage): void {
+    const members = this.#host?.group(groupId)?.listPeers() ?? [];
+    // A peer that has joined knows no member before its first snapshot.
+    if (members.length === 0 || members.some(({ storeId }) => storeId === fromStore)) {
+      this.onRemoved(groupId);
+      return;
+    }
+    const advice = "start new members with `join: true`. If this one was removed, empty its directory";
+    this.#warnings.log("warn", `ignored a process that has another list of members: ${advice}`, { groupId, fromStore });
+  }
+
   /** This process's peer was removed from a group: it is destroyed here, so that it can be added again as a new one. */
   onRemoved(groupId: number): void {
     const group = this.#groups.get(groupId);
@@ -95,6 +120,7 @@ export class ServedGroups {
     if (this.#host?.group(groupId) === undefined) return; // closed meanwhile
     await this.#host.destroyGroup(groupId, { confVer: 0, version: 0 });
     await this.#clear(groupId);
+    this.#bootstrapped.delete(groupId);
     this.#removing.delete(groupId);
     group.onRemoved?.();
   }

@@ -6,10 +6,12 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
 import { RheaError, callOnce, withClosers, type TlsFiles } from "@rhea/common";
 import { embed } from "@rhea/embedded";
 import type { KeyPair } from "@rhea/operator";
 import { KvMethods, PdMethods, RaftMethods } from "@rhea/proto";
+import { connectKeyspaceStore } from "@rhea/resources/env-node";
 import { ISSUER_MARK, grpcNet } from "@rhea/rpc";
 import { companyCa } from "./harness/company-pki.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
@@ -96,9 +98,17 @@ describe("a cluster under a company's intermediate CA", function () {
       writeFileSync(store.caFile, given!.certPem + other!.certPem + root!.certPem);
       await until("the other CA is accepted", async () => (await ask(byOther)) === "accepted");
       assert.match(await ask(byRoot), OTHER_ISSUER);
+      const connected = closers.keep(await connect({ stores: [address], tls: byOther, timeoutMs: 2_000 }));
+      await until("a put", () => connected.put("a", "1").then(() => true));
       writeFileSync(store.caFile, `${given!.certPem}${ISSUER_MARK}\n${root!.certPem}`);
       await until("the root is accepted", async () => (await ask(byRoot)) === "accepted");
       assert.match(await ask(byOther), OTHER_ISSUER);
+      await until("its open connection ends", () =>
+        connected.get("a").then(
+          () => false,
+          () => true,
+        ),
+      );
       await closers.close();
     });
   });
@@ -130,6 +140,16 @@ describe("a cluster under a company's intermediate CA", function () {
     const range = async (ca: KeyPair | undefined) => overHttps(url, await from(ca, "", "root"), '{"key":"YQ=="}');
     await until("the keyspace serves", async () => (await range(own)).startsWith("200"), 60_000);
     for (const ca of [companyCa("orders", root), other, given, root]) assert.match(await range(ca), /^403/);
+
+    // The client of RheaData verifies the store in turn.
+    const { certFile, keyFile } = await from(own, "", "root");
+    const readTrusting = async (ca: KeyPair | undefined) => {
+      const tls = { ca: ca!.certPem + root!.certPem, cert: read(certFile), key: read(keyFile) };
+      const store = connectKeyspaceStore({ name: "orders", addresses: [new URL(url).host], tls });
+      return store.read(["a"]).finally(() => store.close());
+    };
+    await readTrusting(given);
+    await assert.rejects(readTrusting(other), { message: /was issued by "CN=given", which is not an issuer/ });
   });
 
   it("keeps a host and its guest apart under one root", async () => {

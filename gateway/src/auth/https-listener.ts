@@ -128,8 +128,7 @@ export class HttpsListener {
   }
 
   #isOutdated({ expiresMs, issuer }: Peer): boolean {
-    const { issuers } = this.#source.material.cas;
-    return expiresMs < nodeClock.wallMs() || !issuers.some((ca) => ca.fingerprint256 === issuer.fingerprint256);
+    return expiresMs < nodeClock.wallMs() || !this.#source.material.cas.hasIssuer(issuer);
   }
 }
 

@@ -54,15 +54,18 @@ export function readChains(pem = ""): readonly Chain[] {
   return all.filter((_each, at) => isIssuer[at]).map((issuer) => withAncestors([issuer, ...all]));
 }
 
+const marked = (pem: string): string => `${ISSUER_MARK}\n${pem}`;
+
 /** A CA file under which a certificate is accepted only if the first CA of one of these chains has signed it. */
 export function formatChains(chains: readonly Chain[]): string {
   const issuers = new Set(chains.map(([issuer = ""]) => describe(issuer).fingerprint));
   const needsMark = (pem: string): boolean => {
     const { fingerprint, isSelfSigned, signsOnlyLeaves } = describe(pem);
+    // The mark would change nothing for the operator's own CAs, whose Secrets therefore stay as they are.
     return issuers.has(fingerprint) && !(isSelfSigned && signsOnlyLeaves);
   };
   return bundle(...chains)
-    .map((each) => (needsMark(each) ? `${ISSUER_MARK}\n${each}` : each))
+    .map((each) => (needsMark(each) ? marked(each) : each))
     .join("");
 }
 
@@ -74,7 +77,22 @@ export function checkAdditionalCas(pem: string): string | undefined {
   return leaf && `holds ${leaf.subject}, which is not a CA`;
 }
 
-/** The issuers of `tls.additionalCAs`. Empty unless it passes {@link checkAdditionalCas}. */
-export function readAdditionalCas(pem: string | undefined): readonly Chain[] {
-  return pem === undefined || checkAdditionalCas(pem) !== undefined ? [] : readChains(pem);
+/** The issuers of `tls.additionalCAs`. A damaged entry is skipped, so that a bad edit locks out nobody else. */
+export function readAdditionalCas(pem = ""): readonly Chain[] {
+  return readChains(
+    splitPem(pem)
+      .filter((each) => checkAdditionalCas(each) === undefined)
+      .join(""),
+  );
+}
+
+/**
+ * A CA file for etcd's clients, some of which restart whenever its text changes. So it is sorted, and marks only the
+ * issuers that would be none without the mark.
+ */
+export function trustBundle(pem: string): string {
+  const sorted = [...new Set(splitPem(pem))].sort();
+  const issuersOf = (text: string) => readChains(text).map(([issuer]) => issuer);
+  const [wanted, unmarked] = [issuersOf(pem), issuersOf(sorted.join(""))];
+  return sorted.map((each) => (wanted.includes(each) && !unmarked.includes(each) ? marked(each) : each)).join("");
 }

@@ -1,7 +1,6 @@
 /** Checks a certificate that an issuer has signed, before it may replace a working one. */
-import { PARTIAL_CHAIN_LEVEL, needsLevel } from "@rhea/proto";
 import { intermediatesPem } from "./authority.js";
-import { readAdditionalCas, readCertificates, withAncestors } from "./ca-bundle.js";
+import { readCertificates, withAncestors } from "./ca-bundle.js";
 import type { CertificateInput, DesiredLeaf, IssuedCertificate } from "./input.js";
 import { issuedRenewalTimeMs, mismatchOf } from "./leaf.js";
 import { describe, isPair, isSignedBy } from "./parse.js";
@@ -15,15 +14,11 @@ interface Answer {
   readonly keyPem: string;
 }
 
-/**
- * A string says why the certificate cannot be used, as a sentence about "it". `featureLevel` is the cluster's, if it
- * has one yet.
- */
+/** A string says why the certificate cannot be used, as a sentence about "it". */
 export async function readIssued(
   { certPem, caPem, keyPem }: Answer,
   wanted: DesiredLeaf,
-  { nowMs, policy, additionalCas }: Pick<CertificateInput, "nowMs" | "policy" | "additionalCas">,
-  featureLevel = Infinity,
+  { nowMs, policy }: Pick<CertificateInput, "nowMs" | "policy">,
 ): Promise<IssuedCertificate | string> {
   const all = readCertificates(`${certPem}\n${caPem}`);
   if (typeof all === "string") return `it ${all}`;
@@ -35,12 +30,12 @@ export async function readIssued(
   if (mismatch !== undefined) return `${mismatch}: let the issuer keep the request's names and URI`;
   if (info.notBeforeMs < (wanted.revokedBeforeMs ?? -Infinity))
     return "it is backdated to before its holder's revocation, so a later request must replace it";
-  const known = [...above, ...readAdditionalCas(additionalCas).flat()];
-  const signer = known.find((each) => isSignedBy(leaf, each));
-  if (signer === undefined) return `it came without the CA ${info.issuer}: add that to tls.additionalCAs`;
-  const ca = { certificates: withAncestors([signer, ...known]), info: describe(signer), keyPem: undefined };
-  if (featureLevel < PARTIAL_CHAIN_LEVEL && !ca.certificates.some((each) => describe(each).isSelfSigned))
-    return `it came without its root, and ${needsLevel("that", PARTIAL_CHAIN_LEVEL, featureLevel)}`;
+  const signer = above.find((each) => isSignedBy(leaf, each));
+  const certificates = signer === undefined ? [] : withAncestors([signer, ...above]);
+  // Earlier releases and many other TLS clients trust nothing but a root.
+  if (signer === undefined || !certificates.some((each) => describe(each).isSelfSigned))
+    return `it came without the chain from ${info.issuer} to a self-signed root: add that chain to the issuer`;
+  const ca = { certificates, info: describe(signer), keyPem: undefined };
   const pair = { certPem: leaf + intermediatesPem(ca), keyPem };
   const roles = wanted.usages === "both" ? (["server", "client"] as const) : [wanted.usages];
   const error = await verificationError(pair, ca.certificates.join(""), roles);

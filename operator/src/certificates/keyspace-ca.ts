@@ -7,7 +7,7 @@ import { X509Certificate, createPrivateKey } from "node:crypto";
 import type { Rng } from "@rhea/common";
 import { readAuthority, type Authority } from "./authority.js";
 import { readCertificates } from "./ca-bundle.js";
-import { describe, isPair, isSignedBy, splitPem } from "./parse.js";
+import { describe, isPair, isSignedBy } from "./parse.js";
 import { DEFAULT_CERTIFICATE_POLICY as POLICY } from "./input.js";
 import { createCa, issue, type KeyPair } from "./issue.js";
 import { renewalTimeMs } from "./leaf.js";
@@ -86,9 +86,4 @@ export async function makeKeyspaceCa(
 /** Issues the certificate of etcd's user `root`. It names no role, so Rhea's own ports refuse it. */
 export function issueForKeyspace(ca: KeyPair, validMs: number, nowMs: number, rng: Rng): Promise<KeyPair> {
   return issue({ ca, commonName: "root", dnsNames: [], usages: "client", validMs, nowMs, rng });
-}
-
-/** Sorts and deduplicates a PEM bundle, because some clients restart whenever its text changes. */
-export function trustBundle(pem: string): string {
-  return [...new Set(splitPem(pem))].sort().join("");
 }

@@ -102,13 +102,7 @@ export const describe = memoize((certPem): CertificateInfo => {
 });
 
 /** Reads a CA file as stores and clients do. Throws if a certificate cannot be read. */
-export const parseCaFile = memoize(
-  (pem): CaFile =>
-    new CaFile(
-      pem,
-      splitPem(pem).map((each) => new X509Certificate(each)),
-    ),
-);
+export const parseCaFile = memoize((pem): CaFile => new CaFile(pem));
 
 /** Whether the private key belongs to the first certificate of the text. False for what cannot be read. */
 export const isPair = memoize((certPem, keyPem): boolean => {

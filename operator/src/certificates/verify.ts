@@ -6,7 +6,6 @@ import { duplexPair } from "node:stream";
 import { connect, createServer } from "node:tls";
 import { RheaError } from "@rhea/common";
 import type { KeyPair } from "./issue.js";
-import { parseCaFile } from "./parse.js";
 
 /** OpenSSL reads the system's clock. The planner checks dates against the injected one. */
 const DATE_ERRORS = ["CERT_NOT_YET_VALID", "CERT_HAS_EXPIRED"];
@@ -22,7 +21,7 @@ export async function verificationError(
   roles: readonly ("server" | "client")[],
 ): Promise<string | undefined> {
   const [near, far] = duplexPair();
-  const options = { ca: [...parseCaFile(caPem).anchors], cert: certPem, key: keyPem, rejectUnauthorized: false };
+  const options = { ca: caPem, cert: certPem, key: keyPem, rejectUnauthorized: false };
   try {
     const errors = await new Promise<Record<"server" | "client", unknown>>((resolve, reject) => {
       const client = connect({ ...options, socket: near, checkServerIdentity: () => undefined }).on("error", reject);

@@ -4,9 +4,9 @@
  */
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, type DetailedPeerCertificate } from "node:tls";
 import { RheaError, MessageAssembler, asBuffer, withGrpcPrefix, type ErrorCode } from "@rhea/common";
-import { checkServerIdentity } from "@rhea/rpc";
+import { CaFile, checkServerIdentity, describeOtherIssuer } from "@rhea/rpc";
 import type { KeyspaceTarget } from "../data/index.js";
 
 const TIMEOUT_MS = 5_000;
@@ -113,12 +113,18 @@ function openSocket({ name, dial, tls }: KeyspaceTarget, address: string): Socke
     return socket;
   }
   const { host } = hostAndPort(address);
+  const cas = new CaFile(tls.ca);
   return connectTls({
     ...to,
     ...tls,
     ...(isIP(host) === 0 && { servername: host }),
     ALPNProtocols: ["h2"],
-    checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+    checkServerIdentity: (_name, certificate) => {
+      // Node passes the whole chain.
+      const peer = { getPeerCertificate: () => certificate as DetailedPeerCertificate };
+      if (!cas.accepts(peer)) return new Error(`the certificate of ${address} ${describeOtherIssuer(peer)}`);
+      return checkServerIdentity(host, certificate);
+    },
   });
 }
 

@@ -4,6 +4,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import { RheaError } from "@rhea/common";
+import { signs } from "../tls/ca-file.js";
 import { lookupKeysOf } from "../tls/handshake-filter.js";
 import { readAuthorities } from "./guest-trust.js";
 
@@ -56,8 +57,6 @@ function nameOf({ subject }: X509Certificate): string {
 
 /** OpenSSL uses the first CA whose name and key identifier match, and tries no other if the signature check fails. */
 function whyAmbiguous(own: Authorities, theirs: Authorities): string | undefined {
-  const signs = (issuer: X509Certificate, signed: X509Certificate) =>
-    signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
   for (const one of own) {
     const [name, { keyId }] = [nameOf(one), lookupKeysOf(one)];
     for (const other of theirs) {

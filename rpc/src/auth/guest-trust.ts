@@ -66,7 +66,7 @@ export class GuestTrust {
       return { pem, cas: new CaFile(pem, readAuthorities(pem)) };
     } catch (error) {
       this.#logger.log("error", "a guest's CAs are not trusted", { clusterId, error: RheaError.from(error).message });
-      return { pem, cas: new CaFile("", []) };
+      return { pem, cas: new CaFile("") };
     }
   }
 }

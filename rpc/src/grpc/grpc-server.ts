@@ -2,6 +2,7 @@
  * The gRPC server of stores and PD members. It authenticates and authorizes each call before reading any message, and
  * applies per-caller limits. A guest is another cluster that shares this PD and has its own CAs.
  */
+import type { X509Certificate } from "node:crypto";
 import type { Http2Session, Http2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -39,7 +40,7 @@ import { beforeDestroy } from "../internals/node-streams.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
 import { TcpListeners } from "./tcp-listeners.js";
 import { GuestTrust } from "../auth/guest-trust.js";
-import { describeOtherIssuer } from "../tls/ca-file.js";
+import { describeOtherIssuer, type CaFile } from "../tls/ca-file.js";
 import { throttleTlsReads } from "../tls/read-throttle.js";
 import { checkServerIdentity } from "../tls/server-identity.js";
 import type { KeepaliveMonitor } from "./keepalive-monitor.js";
@@ -110,6 +111,8 @@ export class GrpcServer implements RpcServer {
   readonly #connections = new ConnectionLimit(CONNECTIONS, UNAUTHENTICATED_CONNECTIONS);
   /** Each session's identity, cached because parsing a certificate takes longer than most calls. */
   readonly #identities = new WeakMap<Http2Session, Caller | RheaError | undefined>();
+  /** The CAs of users and administrators. Members keep their connections, whose end would fail relayed etcd calls. */
+  readonly #issuers = new WeakMap<Caller, X509Certificate>();
   readonly #onEnded = (owner: string, why: string): void =>
     this.#options.logger.log("warn", "ended a connection", { owner, why });
   readonly #windows = new ReceiveWindows(this.#onEnded);
@@ -124,9 +127,10 @@ export class GrpcServer implements RpcServer {
     this.#security = options.source === undefined ? undefined : new ServerSecurity(options.source);
     this.#rolelessPolicy = new RolelessPolicy(nodeClock, options);
     this.#guests = new GuestTrust(options.logger);
-    if (options.source !== undefined && options.isRevoked !== undefined)
-      this.#revocations = new RevocationGuard(options.isRevoked, (session, caller) => {
-        this.#onEnded(callerUri(caller), "its certificate is revoked");
+    const isRevoked = (caller: Caller) => options.isRevoked?.(caller) === true || this.#hasLostIssuer(caller);
+    if (options.source !== undefined)
+      this.#revocations = new RevocationGuard(isRevoked, (session, caller) => {
+        this.#onEnded(callerUri(caller), "its certificate is revoked, or its CA is retired");
         (this.#connections.socketOf(session.socket) ?? session).destroy();
       });
   }
@@ -316,11 +320,25 @@ export class GrpcServer implements RpcServer {
     );
   }
 
+  #casOf({ isGuest, clusterId }: Caller): CaFile | undefined {
+    return isGuest === true ? this.#guests.of(clusterId) : this.#options.source?.material.cas;
+  }
+
+  #hasLostIssuer(caller: Caller): boolean {
+    const issuer = this.#issuers.get(caller);
+    return issuer !== undefined && this.#casOf(caller)?.hasIssuer(issuer) === false;
+  }
+
   #sessionIdentity(session: Http2Session | undefined): Caller | RheaError | undefined {
     if (session === undefined || this.#security === undefined) return undefined;
     if (!this.#identities.has(session)) {
       const socket = session.socket as TLSSocket;
-      this.#identities.set(session, socket.authorized ? this.#verifiedIdentity(socket) : undefined);
+      const caller = socket.authorized ? this.#verifiedIdentity(socket) : undefined;
+      this.#identities.set(session, caller);
+      if (!(caller instanceof RheaError) && caller?.notBeforeMs !== undefined) {
+        const issuer = this.#casOf(caller)?.issuerOf(socket);
+        if (issuer !== undefined) this.#issuers.set(caller, issuer);
+      }
     }
     return this.#identities.get(session);
   }

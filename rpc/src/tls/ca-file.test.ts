@@ -7,10 +7,7 @@ import { CaFile, ISSUER_MARK } from "./ca-file.js";
 
 const NO_CA = Buffer.alloc(0);
 
-function caFile(...parts: string[]): CaFile {
-  const certificates = parts.filter((part) => part.startsWith("-----")).map((part) => new X509Certificate(part));
-  return new CaFile(parts.join(""), certificates);
-}
+const caFile = (...parts: string[]) => new CaFile(parts.join(""));
 
 function chainOf([first = "", ...rest]: readonly string[]): DetailedPeerCertificate {
   const issuerCertificate = rest.length === 0 ? undefined : chainOf(rest);

@@ -2,18 +2,23 @@
  * Decides which CAs of a CA file may issue a peer's certificate. OpenSSL accepts any chain to a root, but a company's
  * root also signs other teams' CAs, whose certificates must not name a role here.
  */
-import type { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { X509Certificate } from "node:crypto";
+import type { DetailedPeerCertificate } from "node:tls";
 import { CHAIN_CERTIFICATES, certificateOf } from "./handshake-filter.js";
 
 /** A line before a CA in its file. Other programs, and earlier releases, skip it like any text outside PEM blocks. */
 export const ISSUER_MARK = "# rhea: issuer";
 
-const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/;
+const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 /** What `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends. */
 const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
 
-const signs = (issuer: X509Certificate, signed: X509Certificate): boolean =>
+/** A TLS socket, or what stands for it during its handshake. */
+interface Peer {
+  getPeerCertificate(isDetailed: true): DetailedPeerCertificate;
+}
+
+export const signs = (issuer: X509Certificate, signed: X509Certificate): boolean =>
   signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
 
 /** Converts a CA to a PEM block that OpenSSL trusts without the CA's root. */
@@ -38,8 +43,11 @@ export class CaFile {
   readonly anchors: readonly string[];
   readonly #delegating: readonly X509Certificate[];
 
-  /** `certificates` are those of `pem`, in order. */
-  constructor(pem: string, certificates: readonly X509Certificate[]) {
+  /** `certificates` are those of `pem`, in order. Without them, this throws if one cannot be read. */
+  constructor(
+    pem: string,
+    certificates: readonly X509Certificate[] = (pem.match(BLOCK) ?? []).map((each) => new X509Certificate(each)),
+  ) {
     const preambles = pem.split(BLOCK);
     const isMarked = (at: number) => (preambles[at] ?? "").split("\n").some((line) => line.trim() === ISSUER_MARK);
     const intermediates = certificates.filter((each) => !each.checkIssued(each));
@@ -51,8 +59,12 @@ export class CaFile {
     this.anchors = certificates.map((ca) => (lacksRoot(ca) ? trustAnchorOf(ca.raw) : ca.toString()));
   }
 
+  hasIssuer({ fingerprint256 }: X509Certificate): boolean {
+    return this.issuers.some((ca) => ca.fingerprint256 === fingerprint256);
+  }
+
   /** Whether an issuer is behind the certificate of a peer that OpenSSL has verified against {@link anchors} alone. */
-  accepts(socket: Pick<TLSSocket, "getPeerCertificate">): boolean {
+  accepts(socket: Peer): boolean {
     return this.#delegating.length === this.certificates.length || this.issuerOf(socket) !== undefined;
   }
 
@@ -60,7 +72,7 @@ export class CaFile {
    * The issuer to which signatures lead from a peer's certificate. Dates and constraints are left to OpenSSL. Node
    * links a chain by names alone, which anybody can copy.
    */
-  issuerOf(socket: Pick<TLSSocket, "getPeerCertificate">): X509Certificate | undefined {
+  issuerOf(socket: Peer): X509Certificate | undefined {
     let link = socket.getPeerCertificate(true);
     let certificate = certificateOf(link.raw);
     for (let depth = 0; depth < CHAIN_CERTIFICATES; depth++) {
@@ -76,8 +88,8 @@ export class CaFile {
 }
 
 /** Explains why {@link CaFile.accepts} has refused a peer, as a phrase that follows "its certificate". */
-export function describeOtherIssuer(socket: Pick<TLSSocket, "getPeerCertificate">): string {
-  const issuer = certificateOf(socket.getPeerCertificate().raw).issuer.replaceAll("\n", ", ").slice(0, 200);
+export function describeOtherIssuer(socket: Peer): string {
+  const issuer = certificateOf(socket.getPeerCertificate(true).raw).issuer.replaceAll("\n", ", ").slice(0, 200);
   const remedy = `add that CA to tls.additionalCAs, or to the CA file after a line "${ISSUER_MARK}"`;
   return `was issued by ${JSON.stringify(issuer)}, which is not an issuer of that cluster: use its CA, or ${remedy}`;
 }

@@ -6,6 +6,7 @@ import { silentLogger } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { folderPerTest, textMethod } from "@rhea/testkit";
+import { readChains, trustBundle } from "../../../certificates/ca-bundle.js";
 import { describeCertificate, issue } from "../../../certificates/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { CLUSTERS } from "../deps.js";
@@ -204,6 +205,11 @@ describe("tls.issuerSecret (needs go and openssl) @slow", function () {
         const client = () => ({ ...kept, "ca.crt": read("demo-client")["ca.crt"]! });
         await call(read(STORE), client());
         await assert.rejects(callFrom("other"), refused);
+        const issuersOf = (pem: string) =>
+          readChains(pem)
+            .map(([issuer]) => issuer)
+            .sort();
+        assert.deepEqual(issuersOf(trustBundle(read(STORE)["ca.crt"]!)), issuersOf(read(STORE)["ca.crt"]!));
         await skipWait();
         await assert.rejects(call(read(STORE), client()), refused);
         await call(read(STORE), read("demo-client"));
@@ -226,7 +232,10 @@ describe("tls.issuerSecret (needs go and openssl) @slow", function () {
       assert.equal(await list(text("other.crt") + text("root.crt")), "");
       await callFrom("other");
       await assert.rejects(callFrom("root"), refused);
-      assert.match(await list(text("other.crt").slice(0, 99)), /not a list of complete PEM certificates/);
+      const damaged = text("root.crt").slice(0, 99);
+      assert.match(await list(`${damaged}\n${text("other.crt")}`), /not a list of complete PEM certificates/);
+      await callFrom("other");
+      await list(damaged);
       await assert.rejects(callFrom("other"), refused);
     });
 

@@ -274,7 +274,7 @@ function outcome(plan: CertificatePlan, { identity, desired: { tls } }: ClusterO
   const blocked: Blocked[] = reason === undefined ? [] : [isStalled ? notIssued(object, reason) : { object, reason }];
   const invalid = tls.additionalCas === undefined ? undefined : checkAdditionalCas(tls.additionalCas);
   if (invalid !== undefined) {
-    const problem = { object: "tls.additionalCAs", reason: `it ${invalid}, so none of its CAs is trusted` };
+    const problem = { object: "tls.additionalCAs", reason: `it ${invalid}; only its intact CAs are trusted` };
     blocked.push({ ...problem, isRefusedWrite: true, conditionReason: "InvalidCA" });
   }
   return { state: { caExpiresMs, nextExpiryMs, rotation: ROTATIONS[phase] }, blocked };

@@ -137,7 +137,7 @@ describe("tls.issuerRef @slow", function () {
     "loses its URI": [{ names: (all) => all.filter(({ type }) => type !== "url") }, /names no role, not rhea:/],
     "gains a role": [{ names: (all) => [...all, { type: "url", value: "rhea://1/admin/x" }] }, /admin\/x, not rhea:/],
     "loses its names": [{ names: (all) => all.filter(({ type }) => type !== "dns") }, /its names are missing/],
-    "comes without its CA": [{ omitsCa: true }, /without the CA CN=first/],
+    "comes without its CA": [{ omitsCa: true }, /without the chain from CN=first/],
     "gets an expired certificate": [{ backdateMs: HOUR_MS, validMs: 0 }, /has expired/],
     "gets a certificate from the future": [{ backdateMs: -10 * MINUTE_MS }, /not valid yet/],
   };
@@ -156,19 +156,15 @@ describe("tls.issuerRef @slow", function () {
       assert.ok(read(STORE)["tls.key"]);
     });
 
-  it("takes an intermediate without its root only once all members can", async () => {
+  it("refuses an intermediate without its root", async () => {
     const ca = await newCa("rootless");
     const x509 = await import("@peculiar/x509");
     const { subjectName: subject, publicKey, extensions, notBefore, notAfter } = new x509.X509Certificate(ca.certPem);
     const { privateKey: signingKey } = await webcrypto.subtle.generateKey(ALGORITHM, false, ["sign", "verify"]);
     const fields = { subject, publicKey, extensions, notBefore, notAfter, signingKey, signingAlgorithm: ALGORITHM };
     const signed = await x509.X509CertificateGenerator.create({ ...fields, issuer: "CN=root" }, webcrypto);
-    const { step, steps, sync, read } = await makeCluster({ ca: { ...ca, certPem: `${signed.toString("pem")}\n` } });
-    await step();
-    const { blocked } = await sync(10_000, { observed: { view: { featureLevel: 11, config: {}, stores: [] } } });
-    assert.match(blocked[0]?.reason ?? "", /without its root, and that needs feature level 12/);
-    assert.equal(await steps(3, 10_000), "");
-    assert.match(read(STORE)["ca.crt"]!, /^# rhea: issuer\n/);
+    const { steps } = await makeCluster({ ca: { ...ca, certPem: `${signed.toString("pem")}\n` } });
+    assert.match(await steps(2, 10_000), /to a self-signed root: add that chain/);
   });
 
   it("reports that cert-manager is missing", async () => {

@@ -24,11 +24,8 @@ const TIMEOUT_MS = 2_000;
 const PATIENCE_MS = 10_000;
 const RETRY = { firstMs: 5_000, maxMs: 300_000 } as const;
 
-type Context = Pick<ReconcileContext, "deps" | "objects" | "observed" | "reconcilerState" | "times">;
-type Input = Pick<
-  CertificateInput,
-  "nowMs" | "policy" | "additionalCas" | "wanted" | "rotateCa" | "rotateCertificates"
->;
+type Context = Pick<ReconcileContext, "deps" | "objects" | "reconcilerState" | "times">;
+type Input = Pick<CertificateInput, "nowMs" | "policy" | "wanted" | "rotateCa" | "rotateCertificates">;
 
 /** Reads the issuer's answers, and returns them for the planner. Undefined without `tls.issuerRef`. */
 export async function collectIssued(context: Context, input: Input): Promise<CertificateInput["issuer"]> {
@@ -144,8 +141,7 @@ async function readAnswers(
     else if (progress.kind === "pending" && context.times.nowMs - state.atMs >= PATIENCE_MS)
       request.problem = progress.why;
     if (progress.kind !== "issued") continue;
-    const answer = { ...progress, keyPem: state.keyPem };
-    const certificate = await readIssued(answer, leaf, input, context.observed.view?.featureLevel);
+    const certificate = await readIssued({ ...progress, keyPem: state.keyPem }, leaf, input);
     if (typeof certificate === "string") {
       fail(context, request, `the answer is unusable, because ${certificate}`);
       continue;

@@ -17,11 +17,8 @@ export function makeCertificateFixture(spec: Partial<RheaClusterSpec>, startMs: 
   const fixture = makeFixture(spec);
   let reconcilerState = new ReconcilerState("cluster-1");
   let wallMs = startMs;
-  /** `more` replaces parts of the operator's dependencies, and of what it has observed. */
-  const sync = (
-    advanceMs = 0,
-    more: { readonly deps?: object; readonly observed?: object } = {},
-  ): Promise<CertificatesOutcome> => {
+  /** `more` replaces parts of the operator's dependencies. */
+  const sync = (advanceMs = 0, more: { readonly deps?: object } = {}): Promise<CertificatesOutcome> => {
     wallMs += advanceMs;
     fixture.writes.splice(0);
     const clock = { monotonicMs: () => wallMs };
@@ -30,7 +27,7 @@ export function makeCertificateFixture(spec: Partial<RheaClusterSpec>, startMs: 
       reconcilerState,
       times: { wallMs, nowMs: wallMs },
       objects: fixture.objects(),
-      observed: { pds: [], stores: [record(0)], wallMs, ...more.observed },
+      observed: { pds: [], stores: [record(0)], wallMs },
       plan: { mode: "Reconcile", actions: [] },
       writer: fixture.writer,
     } as unknown as ReconcileContext);

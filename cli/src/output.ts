@@ -2,17 +2,11 @@
 import { isUtf8 } from "node:buffer";
 import { once } from "node:events";
 import type { Writable } from "node:stream";
-import { loadYaml } from "../lazy/yaml.cjs";
+import { renderYaml } from "@rhea/common";
 
 /** The values of `-o`. */
 export const OUTPUT_FORMATS = ["table", "json", "yaml"] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
-
-/**
- * Loaded on first use, because importing the YAML library takes longer than most commands run. scripts/setup/bundle.mjs
- * includes it by matching the exact text of the `createRequire` call.
- */
-let yaml: ReturnType<typeof loadYaml> | undefined;
 
 /** Aligns columns; numbers to the right. The last column is not padded. */
 export function renderTable(headers: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
@@ -72,25 +66,6 @@ function escapeByte(byte: number): string {
 /** One JSON document per command. */
 export function renderJson(value: unknown): string {
   return JSON.stringify(value, undefined, 2) + "\n";
-}
-
-/**
- * The data of {@link renderJson}. Strings are quoted and escaped so that YAML 1.1 reads them alike: to it, `no` is a
- * boolean and U+2028 ends a line.
- */
-function renderYaml(value: unknown): string {
-  yaml ??= loadYaml();
-  const text = yaml.stringify(JSON.parse(JSON.stringify(value)), {
-    compat: "yaml-1.1",
-    defaultKeyType: "PLAIN",
-    defaultStringType: "QUOTE_DOUBLE",
-    doubleQuotedAsJSON: true,
-    lineWidth: 0,
-  });
-  return text.replace(
-    /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
 }
 
 /** A command's whole result for programs. */

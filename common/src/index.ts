@@ -76,6 +76,7 @@ export { LONG_STEP_BYTES, scheduleLongStep, yieldBeforeLongStep } from "./long-s
 export { invisibleHint } from "./input/invisible.js";
 export { fileError } from "./input/file-error.js";
 export { parseYaml, type YamlDocument, type YamlIssue } from "./input/yaml.js";
+export { renderYaml } from "./render-yaml.js";
 export { decodeLeniently, decodeText, requireDecoded, toUtf8Stream } from "./input/text.js";
 export { parseDuration, parseSize } from "./input/units.js";
 export { RowBlockWriter, decodeRowBlock, encodeRowBlock, type RowChange } from "./row-block.js";

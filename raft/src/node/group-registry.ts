@@ -85,15 +85,16 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
     this.#nodes.set(groupId, node);
     quiescer.add(group);
     // With lease reads, a restarted peer waits for its election timeout, because a leader may still hold a lease that
-    // it granted.
-    const mayCampaignEarly = created === undefined && options.readOnly !== "leaseBased";
+    // it granted. A new peer that waits for the stale-disk check is one of a new cluster, which has no leader yet.
+    const isDeferred = !staleDisk.mayStart(groupId);
+    const mayCampaignEarly = (created === undefined || isDeferred) && options.readOnly !== "leaseBased";
     const begin = (): void => {
       if (mayCampaignEarly) failover.add(group);
       group.start(campaignAtOnce);
     };
     // The core assumes that the log it starts from is durable, but an earlier instance of the peer may still have
     // appends in flight.
-    if (!staleDisk.mayStart(groupId)) staleDisk.deferStart(groupId, deferredStart(group, begin));
+    if (isDeferred) staleDisk.deferStart(groupId, deferredStart(group, begin));
     else if (created !== undefined || appends.isIdle) begin();
     else
       void appends.drain().then(() => {

@@ -2,7 +2,7 @@
  * Decides when a peer campaigns. The core waits a random one to two election timeouts, but PreVote makes an early
  * campaign harmless, so:
  * - A follower campaigns a few ticks after its leader has been silent for one election timeout.
- * - A PreVote is retried soon, because the other voters' leader leases may not have expired the first time.
+ * - A PreVote is retried soon, because the other voters may not have started, or their leader leases not have expired.
  * - A split vote is retried soon. An election without a rejection is not, because its votes may just be waiting for
  *   connections or disks.
  * - A peer that rejects a candidate for its shorter log campaigns itself.
@@ -13,8 +13,10 @@ import type { RawNode } from "../../core/index.js";
 import type { Message, PeerId } from "../../core/types.js";
 import type { GroupHost, Membership } from "../group-host.js";
 
-/** How often a campaign is repeated before the next election timeout, each time after twice as long. */
-const MAX_REPEATS = 3;
+/** A campaign is repeated after twice as long each time, until the delay has grown to this many quarters of a timeout. */
+const MAX_DELAY_QUARTERS = 8;
+/** Bounds the delay before the first repeat of a PreVote, so that a long election timeout does not prolong it. */
+const PRE_VOTE_DELAY_TICKS = 3;
 
 type CandidacyHost = Pick<GroupHost<unknown>, "limits" | "nowMs" | "tick" | "options" | "conditions">;
 
@@ -134,11 +136,13 @@ export class CampaignPolicy {
     const { tick } = this.#host;
     const campaign = this.#campaign;
     const isSame = campaign?.state === state && campaign.term === term;
-    if (isSame && (tick < campaign.repeatTick || campaign.repeats >= MAX_REPEATS)) return false;
+    if (isSame && tick < campaign.repeatTick) return false;
     if (isSame && state === "candidate" && this.#refusedTerm !== term) return false;
     const repeats = isSame ? campaign.repeats + 1 : 0;
     const quarter = Math.ceil(this.#host.limits.electionTicks / 4);
-    const repeatTick = tick + (quarter + this.#random(quarter + 1)) * 2 ** repeats;
+    const first = state === "preCandidate" ? Math.min(quarter, PRE_VOTE_DELAY_TICKS) : quarter;
+    const delay = (first + this.#random(first + 1)) * 2 ** repeats;
+    const repeatTick = first * 2 ** repeats < MAX_DELAY_QUARTERS * quarter ? tick + delay : Infinity;
     this.#campaign = { state, term, repeats, repeatTick };
     return isSame;
   }

@@ -82,4 +82,16 @@ describe("raft host: elections", () => {
     dead.kill();
     equal(await cluster.elected(), middle);
   });
+
+  it("repeat a lost PreVote soon, however long the election timeout is", async () => {
+    const cluster = new TestCluster();
+    await cluster.start(3, [7], { electionTicks: 400 });
+    const [first] = cluster.stores as [TestStore];
+    cluster.net.sim.intercept = () => undefined;
+    first.node().campaign();
+    await cluster.time.advance(100);
+    cluster.net.sim.intercept = undefined;
+    await cluster.time.advance(4_000);
+    ok(first.node().isLeader);
+  });
 });

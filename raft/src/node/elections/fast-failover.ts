@@ -40,7 +40,7 @@ export class FastFailover {
     this.#first = new FirstElection({ links, heartbeatTicks: limits.heartbeatTicks, elect });
   }
 
-  /** Adds a group that was restarted from the log and does not know its leader. */
+  /** Adds a group that starts with its process and does not know its leader. */
   add(group: Group): void {
     this.#first.add(group);
   }

@@ -1,6 +1,6 @@
 /**
- * Speeds up the first election after a restart. An existing leader makes contact within a heartbeat interval of
- * connecting. If a majority is connected and no leader does, as after a restart of the whole cluster, the group
+ * Speeds up the first election after a start. An existing leader makes contact within a heartbeat interval of
+ * connecting. If a majority is connected and no leader does, as in a new or wholly restarted cluster, the group
  * campaigns without waiting for an election timeout.
  */
 import type { Group } from "../group.js";
@@ -24,7 +24,7 @@ export class FirstElection {
     this.#options = options;
   }
 
-  /** Adds a group that was restarted from the log. */
+  /** Adds a group that was restarted from the log, or belongs to a new cluster. */
   add(group: Group): void {
     this.#waiting.add(group);
   }

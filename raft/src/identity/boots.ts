@@ -11,6 +11,8 @@
 const RANDOM_BYTES = 16;
 /** Bytes of a boot nonce by which later boots name it. */
 const MARK_BYTES = 8;
+/** Follows the mark in a nonce that names its disk, and precedes the first 4 bytes of that disk's UUID. In hex. */
+const DISK_TAG = "75756964";
 /** The most boots that are listed. Old ones matter, because other stores may have seen no later one. */
 const MAX_BOOTS = 4_096;
 /** The longest boot nonce. */
@@ -123,9 +125,20 @@ export function bootMark(nonce: Uint8Array): string {
   return Buffer.from(nonce.subarray(0, MARK_BYTES)).toString("hex");
 }
 
-/** Makes the nonce of a boot from its own 16 random bytes and the marks of the boots before it. */
-export function bootNonceAfter(earlier: readonly string[], random: Uint8Array): Uint8Array {
-  return Buffer.concat([random, Buffer.from(earlier.join(""), "hex")]);
+/**
+ * Makes the nonce of a boot from its own 16 random bytes and the marks of the boots before it. With the identity's
+ * `uuid`, the nonce also names the disk, so that stores that know this one refuse an empty disk in any incarnation.
+ */
+export function bootNonceAfter(earlier: readonly string[], random: Uint8Array, uuid?: string): Uint8Array {
+  const nonce = Buffer.concat([random, Buffer.from(earlier.join(""), "hex")]);
+  if (uuid !== undefined) nonce.write(DISK_TAG + uuid, MARK_BYTES, RANDOM_BYTES - MARK_BYTES, "hex");
+  return nonce;
+}
+
+/** Whether both boots name their disks, and those were initialized separately. */
+export function hasOtherUuid(life: Life, met: Life): boolean {
+  const names = [life, met].map(({ bootNonce }) => bootMark(bootNonce.subarray(MARK_BYTES)));
+  return names.every((name) => name.startsWith(DISK_TAG)) && names[0] !== names[1];
 }
 
 /** Returns the marks of the inactive boots of `incarnation`. */

@@ -4,7 +4,7 @@
  * boot: an incarnation and its nonce. See docs/internals/store-identity.md.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
-import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
+import { bootMark, hasOtherUuid, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
 import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json.js";
 
 const FILE = "lives.json";
@@ -157,6 +157,8 @@ export class IncarnationRegistry {
     }
     if (known !== undefined && isOfAnotherDisk(life, known))
       return stale(storeId, `incarnation ${known.incarnation} from two boots: its disk is stale, or a copy`);
+    if (known !== undefined && hasOtherUuid(life, known))
+      return stale(storeId, "another disk than before: it has started empty since");
     if (known !== undefined && this.isNewest(storeId, life)) return undefined;
     this.#newest.set(storeId, { incarnation, bootNonce: Uint8Array.from(bootNonce) });
     if (this.#location === undefined) return undefined;

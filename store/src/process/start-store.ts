@@ -259,7 +259,8 @@ async function claim(
   if (replaces !== undefined) await removeProgressFile(directories);
   const random = dependencies.env.rng.bytes(16);
   const identity = await claimIdentity(directories, random);
-  const bootNonce = bootNonceAfter(identity.earlierBoots, random);
+  // PD checks the UUID itself. Without PD, empty stores can admit each other, and so overtake their old incarnations.
+  const bootNonce = bootNonceAfter(identity.earlierBoots, random, pd === undefined ? identity.uuid : undefined);
   const { clusterId } = identity;
   if (config.clusterId !== undefined && clusterId !== config.clusterId) {
     throw new RheaError(

@@ -335,4 +335,30 @@ describe("an embedded node under PD", function () {
     await rheactl("restore", "--from", at("backups"), "--yes");
     assert.equal(String(await restored.get("a")), "1");
   });
+
+  it("serves before a long election timeout, also after a restart, and reports a replica that PD moves", async () => {
+    await startPd();
+    const missed: boolean[] = [];
+    const startPatient = (i: number) =>
+      start(i, {
+        storeEngineOptions: {
+          rocksDBOptions: { dbPath: at(`db-${i}`) },
+          serverAddress: { port: ports[i]! },
+          commonNodeOptions: { electionTimeoutMs: 60_000 },
+        },
+        client: { timeoutMs: 25_000 },
+        onInvocationsMissed: (_, kv) => i === 0 && missed.push(kv.hasReplica("a")),
+      });
+    const before = await Promise.all([0, 1, 2].map(startPatient));
+    await before[0]!.put("a", "1");
+    await untilReplicated(before[0]!);
+    await Promise.all(before.map((node) => node.close()));
+    const [moved] = await Promise.all([0, 1, 2, 3].map(startPatient));
+    assert.equal(String(await moved!.getAndPut("a", "2")), "1");
+
+    await until("it has a replica", async () => moved!.hasReplica("a"), WAIT_MS);
+    await rheactl("drain", String(moved!.storeId));
+    await until("it is told", async () => missed.includes(false), WAIT_MS);
+    assert.equal(moved!.hasReplica("a"), false);
+  });
 });

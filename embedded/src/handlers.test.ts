@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { silentLogger } from "@rhea/common";
+import { RheaError, silentLogger } from "@rhea/common";
 import { VirtualTime } from "@rhea/testkit";
 import { HandlerQueue } from "./handlers.js";
 
@@ -88,5 +88,37 @@ describe("HandlerQueue", () => {
     invoke("note");
     await time.advance(60_000);
     assert.deepEqual([seen, logged], [[], []]);
+  });
+
+  it("logs where a handler failed, but not the message, which may quote keys and values", async () => {
+    const time = new VirtualTime();
+    const logged: Record<string, unknown>[] = [];
+    const logger = {
+      ...silentLogger,
+      isEnabled: () => true,
+      log: (_l: string, _m: string, fields = {}) => void logged.push(fields),
+    };
+    const handlers = {
+      parsePrice: () => JSON.parse("secret") as unknown,
+      readPrice() {
+        throw new RheaError("UNAVAILABLE", 'get "a\n    at secret": timed out');
+      },
+      throwText: () => Promise.reject("secret" as unknown as Error),
+    };
+    const queue = new HandlerQueue({ handlers }, { clock: time.clock, scheduler: time.scheduler, logger });
+    queue.start("kv");
+    for (const name of Object.keys(handlers)) {
+      queue.onInvoked({ name, key: Buffer.from("secret"), args: Buffer.from("secret") });
+      await time.advance(60_000);
+    }
+    assert.deepEqual(
+      logged.map(({ error, code, stack }) => [error, code, /\w+Price/.exec(String(stack))?.[0]]),
+      [
+        ["SyntaxError", undefined, "parsePrice"],
+        ["RheaError", "UNAVAILABLE", "readPrice"],
+        ["string", undefined, undefined],
+      ],
+    );
+    assert.doesNotMatch(JSON.stringify(logged), /secret/);
   });
 });

@@ -2,7 +2,7 @@
  * Runs the application's handlers for the invocations that this node's replicas apply. Apply only appends to a queue,
  * so a handler that throws, hangs or calls the client cannot affect it.
  */
-import { RheaError, rateLimitedLogger, type Clock, type Logger, type Scheduler } from "@rhea/common";
+import { rateLimitedLogger, type Clock, type Logger, type Scheduler } from "@rhea/common";
 import type { HandlerOutcome, Invocation, InvocationListener, MissedRange } from "@rhea/store";
 
 /** The next handler starts after this long, even if the promise of the last has not settled. */
@@ -10,7 +10,7 @@ const HANDLER_MS = 10_000;
 /** How long handlers run before the event loop gets a turn. */
 const SLICE_MS = 5;
 const MAX_QUEUED = { count: 10_000, bytes: 16 << 20 } as const;
-const ALL_KEYS: MissedRange = { start: undefined, end: undefined };
+export const ALL_KEYS: MissedRange = { start: undefined, end: undefined };
 
 /** The application's callbacks. `Client` is passed to each of them. */
 export interface Callbacks<Client> {
@@ -136,18 +136,27 @@ export class HandlerQueue<Client> implements InvocationListener {
         () => end("ok"),
         (thrown: unknown) => {
           end("failed");
-          if (!this.#isClosed) logger.log("error", "a handler failed", { ...fields, error: describe(thrown) });
+          if (!this.#isClosed) logger.log("error", "a handler failed", { ...fields, ...describe(thrown) });
         },
       );
     });
   }
 }
 
-/** A handler can throw anything, including a value that cannot be converted to a string. */
-function describe(thrown: unknown): string {
+/**
+ * The type, code and stack frames of what a handler threw, which can be anything. The message is left out, because it
+ * often quotes a key or value, as those of the client and of `JSON.parse` do.
+ */
+function describe(thrown: unknown): { error: string; code?: string; stack?: string } {
   try {
-    return RheaError.from(thrown).message;
+    const { name, message, code, stack } = thrown as Record<string, unknown>;
+    if (typeof name !== "string" || typeof message !== "string" || typeof stack !== "string")
+      return { error: typeof thrown };
+    const at = stack.indexOf(message);
+    const lines = stack.slice(at < 0 ? 0 : at + message.length).split("\n");
+    const frames = lines.filter((line) => line.startsWith("    at "));
+    return { error: name, ...(typeof code === "string" && { code }), stack: frames.join("\n") };
   } catch {
-    return typeof thrown;
+    return { error: typeof thrown };
   }
 }

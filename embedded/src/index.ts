@@ -5,7 +5,7 @@
  */
 export { embed, readOptions } from "./env-node/embed.js";
 export type { EmbeddedRhea } from "./env-node/embed.js";
-export type { EmbedOptions, Handler, PlacementDriverOptions, StoreOptions, TlsOptions } from "./options.js";
+export type { EmbedOptions, Handler, NodeClient, PlacementDriverOptions, StoreOptions, TlsOptions } from "./options.js";
 export type { NodeHealth } from "./env-node/node-status.js";
 export type { HealthCheck, Invocation, MissedRange } from "@rhea/store";
 export type { Logger, LogLevel } from "@rhea/common";

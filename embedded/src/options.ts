@@ -1,5 +1,5 @@
 /** The options of an embedded node. They have the names of RheaKV's, in a YAML file and in code alike. */
-import type { ConnectOptions, RheaClient } from "@rhea/client";
+import type { ConnectOptions, Key, RheaClient } from "@rhea/client";
 import { STORE_CONFIG, handlerNameProblem, type Invocation, type MissedRange } from "@rhea/store";
 import { RheaError, checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel } from "@rhea/common";
 import type { LevelLogger } from "@rhea/common/env-node";
@@ -39,8 +39,19 @@ export interface StoreOptions {
   };
 }
 
+/** A node's own client, as its handlers get it. */
+export interface NodeClient extends RheaClient {
+  /**
+   * Whether this node has a working replica of the key's region, and therefore gets its invocations. If that ends
+   * before `close`, `onInvocationsMissed` runs. It does no I/O.
+   *
+   * @throws RheaError INVALID_ARGUMENT if `key` is no key.
+   */
+  hasReplica(key: Key): boolean;
+}
+
 /** Runs on a node for a call of `invoke`. `kv` is that node's client. A returned promise is awaited, for up to 10 s. */
-export type Handler = (invocation: Invocation, kv: RheaClient) => unknown;
+export type Handler = (invocation: Invocation, kv: NodeClient) => unknown;
 
 /** Whether a placement driver (PD) manages the node. A data folder keeps the mode that it was created with. */
 export interface PlacementDriverOptions {
@@ -114,10 +125,10 @@ export interface EmbedOptions {
    */
   readonly handlers?: Readonly<Record<string, Handler>>;
   /**
-   * Runs in place of the invocations for a range of keys that this node may have missed: it has caught up from a
-   * snapshot, or its handlers fell too far behind. Cannot be set in a YAML file.
+   * Runs in place of the invocations for a range of keys that this node misses: it has caught up from a snapshot, its
+   * handlers fell too far behind, or its replica or store has stopped (see `hasReplica`). Cannot be set in a YAML file.
    */
-  readonly onInvocationsMissed?: (range: MissedRange, kv: RheaClient) => unknown;
+  readonly onInvocationsMissed?: (range: MissedRange, kv: NodeClient) => unknown;
   /** True: this node leads a region only while no other can. It still keeps replicas and votes. Default false. */
   readonly avoidLeaders?: boolean;
   /** Bounds the changes that are kept for watches, on this node. Default: for 1 hour, and 256 MiB. */

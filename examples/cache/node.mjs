@@ -10,7 +10,8 @@ const cache = new Map();
 
 function load(kv, key) {
   const price = kv.get(key);
-  cache.set(key, price);
+  // Without a replica, this node gets no invocations that would refresh the entry.
+  if (kv.hasReplica(key)) cache.set(key, price);
   price.catch(() => cache.delete(key));
   return price;
 }

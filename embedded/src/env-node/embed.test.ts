@@ -275,6 +275,10 @@ describe("embed", function () {
     const node = await threeNodes();
     const kv = await node(0);
     assert.deepEqual([kv.health().isReady, kv.health().leaderlessRegions], [true, 1]);
+    assert.deepEqual(
+      kv.health().checks.map(({ name }) => name),
+      ["serving", "admission", "faults"],
+    );
     await node(1);
     await kv.put("a", "1");
     await untilTrue("it knows a leader", () => kv.health().leaderlessRegions === 0);
@@ -325,5 +329,74 @@ describe("embed", function () {
     await kv.close();
     rmSync(at("raft-0"), { recursive: true });
     await assert.rejects(withDisk(0, 0), { code: "DISK_LOST", message: /cannot resume\. .*cannot rejoin without PD/ });
+  });
+
+  it("tells the application that invocations end when its store fails", async () => {
+    const { state, disk } = breakableDisk();
+    const missed: unknown[] = [];
+    const kv = await start({}, { onInvocationsMissed: (range, own) => missed.push(range, own.hasReplica("a")) }, disk);
+    await kv.put("a", "1");
+    assert.deepEqual([kv.hasReplica("a"), kv.hasReplica(Buffer.from([0xff])), missed], [true, true, []]);
+    assert.throws(() => kv.hasReplica(1 as never), { code: "INVALID_ARGUMENT" });
+    state.isBroken = true;
+    const lost = assert.rejects(kv.put("b", "2"));
+    await until("onFatal", () => failures.shift());
+    assert.deepEqual(missed, [{ start: undefined, end: undefined }, false]);
+    await kv.close();
+    await lost;
+  });
+
+  it("serves a new and a restarted cluster before the election timeout, which it gives to raft @slow", async () => {
+    const patient = { commonNodeOptions: { electionTimeoutMs: 60_000 } };
+    const leaderOf = (nodes: EmbeddedRhea[]) =>
+      until(
+        "a node leads",
+        async () => nodes[(await Promise.all(nodes.map((kv) => metric(kv, "leaders")))).indexOf(1)],
+      );
+    const leaveLeaderAlone = async (nodes: EmbeddedRhea[]) => {
+      await nodes[0]!.put("a", "1");
+      const leader = await leaderOf(nodes);
+      for (const kv of nodes) if (kv !== leader) await kv.close();
+      return leader;
+    };
+    const node = await threeNodes();
+    const startAll = () => Promise.all([0, 1, 2].map((i) => node(i, nodeDisk, {}, patient)));
+    await (await leaveLeaderAlone(await startAll())).close();
+    const alone = await leaveLeaderAlone(await startAll());
+
+    // A leader without a quorum steps down after an election timeout. With the default, one that lost it later does.
+    const other = await threeNodes();
+    const folders = { rocksDBOptions: { dbPath: at("other") }, raftDataPath: at("other") };
+    const hasty = await leaveLeaderAlone(await Promise.all([0, 1, 2].map((i) => other(i, nodeDisk, {}, folders))));
+    await untilTrue("it steps down", async () => (await metric(hasty, "leaders")) === 0);
+    assert.equal(await metric(alone, "leaders"), 1);
+  });
+
+  it("keeps its data from two nodes that have started empty without it, however often they restarted @slow", async () => {
+    const node = await threeNodes();
+    const old = await Promise.all([0, 1, 2].map((i) => node(i)));
+    await old[0]!.put("a", "old");
+    await until("the first node has it", () => old[0]!.get("a", { readOnlySafe: false }));
+    for (const kv of old) await kv.close();
+    const empty = { rocksDBOptions: { dbPath: at("empty") }, raftDataPath: at("empty") };
+    let pair: EmbeddedRhea[] = [];
+    // Their incarnations, terms and logs overtake those that the first node knows.
+    for (let round = 0; round < 2; round++) {
+      for (const kv of pair) await kv.close();
+      pair = await Promise.all([1, 2].map((i) => node(i, nodeDisk, {}, empty)));
+      for (let i = 0; i < 20; i++) await pair[0]!.put("z", "new");
+    }
+    const first = await node(0);
+    await untilTrue(
+      "the pair stops or the node joins it",
+      () => failures.length === 2 || first.health().leaderlessRegions === 0,
+    );
+    const rows = [];
+    for await (const { key, value } of first.iterator({ readOnlySafe: false }))
+      rows.push(`${String(key)}=${String(value)}`);
+    assert.deepEqual(
+      [rows, failures.splice(0).map(({ code }) => code)],
+      [["a=old"], ["STALE_IDENTITY", "STALE_IDENTITY"]],
+    );
   });
 });

@@ -2,6 +2,7 @@
  * The entry point of `@rhea/embedded`: starts a store in the caller's process, and returns a client that is connected
  * to it.
  */
+import { isUint8Array } from "node:util/types";
 import { createClient, type ConnectOptions, type RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError, type Disk, type Logger, type LogLevel, type Net } from "@rhea/common";
@@ -18,13 +19,13 @@ import {
 } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { HandlerQueue } from "../handlers.js";
-import { parseOptions, settingsOf, type EmbedOptions } from "../options.js";
+import { parseOptions, settingsOf, type EmbedOptions, type NodeClient } from "../options.js";
 import { planNode, type NodePlan } from "../plan.js";
 import type { NodeHealth } from "./node-status.js";
 import { startNode } from "./start-node.js";
 
 /** A client whose process is a node of the cluster. It keeps the process alive until it is closed. */
-export interface EmbeddedRhea extends RheaClient {
+export interface EmbeddedRhea extends NodeClient {
   /** `host:port` of this node; undefined if it has no port. */
   readonly address: string | undefined;
   /** The id of this node's store, as `kv.admin` and `rheactl` take it. */
@@ -72,6 +73,12 @@ function loggingOf(
   return { logger: own, onLogLevel: (level) => own.setLevel(level === "" ? logLevel : (level as LogLevel)) };
 }
 
+function keyBytes(key: unknown): Uint8Array {
+  if (typeof key === "string") return Buffer.from(key);
+  if (isUint8Array(key)) return key;
+  throw new RheaError("INVALID_ARGUMENT", `hasReplica: the key must be a string or bytes, not ${typeof key}`);
+}
+
 /** {@link embed} with the log and snapshots on a disk of the caller's choice. */
 export async function embedOn(disk: Disk, options: EmbedOptions): Promise<EmbeddedRhea> {
   const planned = planNode(settingsOf(options, expandHome));
@@ -87,7 +94,7 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
     );
   // Wrong client options must fail before the store registers with PD.
   if (plan.kind === "pd") await (await clientOn(remote, { pd: plan.store.pd })).close();
-  const handlers = new HandlerQueue<RheaClient>(options, { clock: nodeClock, scheduler: nodeScheduler, logger });
+  const handlers = new HandlerQueue<NodeClient>(options, { clock: nodeClock, scheduler: nodeScheduler, logger });
   const node = await startNode(plan, { disk, logger, onLogLevel, clientNet: remote, invocations: handlers });
   // Each attempt picks its store again, so a retry goes from local to remote and back by itself.
   const net: Net = {
@@ -124,6 +131,7 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
     },
     metrics: () => node.status.metrics(),
     health: () => node.status.health(),
+    hasReplica: (key) => node.status.hasReplica(keyBytes(key)),
     close() {
       handlers.close();
       node.status.onStopped();

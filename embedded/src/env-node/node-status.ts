@@ -1,5 +1,5 @@
 /** An embedded node's metrics and health, which the application serves on its own port. */
-import type { Disk, RheaError, Scheduler } from "@rhea/common";
+import { toLatin1, type Disk, type RheaError, type Scheduler } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { certificateExpiries } from "@rhea/rpc";
 import {
@@ -27,11 +27,13 @@ export class NodeStatus {
   readonly #startedMs = nodeClock.monotonicMs();
   readonly #refusals = new Map<string, number>();
   readonly #stats: Parameters<typeof createStoreMetrics>[3];
+  readonly #hasPd: boolean;
   #store: RunningStore | undefined;
   #stopReason: string | undefined;
 
   /** `scheduler` must end its timers when the node stops. */
-  constructor(disk: Disk, scheduler: Scheduler, invocations: Readonly<Record<HandlerOutcome, number>>) {
+  constructor(disk: Disk, scheduler: Scheduler, invocations: Readonly<Record<HandlerOutcome, number>>, hasPd: boolean) {
+    this.#hasPd = hasPd;
     const loopLag = watchLoopLag({ clock: nodeClock, scheduler }).times;
     this.#disk = disk;
     this.#stats = { ...processUsage, refusals: this.#refusals, certificateExpiries, loopLag, invocations };
@@ -57,10 +59,14 @@ export class NodeStatus {
     return createStoreMetrics(this.#store, { clock: nodeClock, disk: this.#disk }, this.#startedMs, this.#stats)();
   }
 
+  hasReplica(key: Uint8Array): boolean {
+    return this.#store?.engine.hasReplica(toLatin1(key)) ?? false;
+  }
+
   health(): NodeHealth {
     const store = this.#store;
     const checks = store
-      ? readiness(store)
+      ? readiness(store).filter(({ name }) => this.#hasPd || name !== "pd")
       : [{ name: "serving", isOk: false, detail: this.#stopReason ?? "restarting" }];
     const isReady = checks.every(({ isOk }) => isOk);
     return { isReady, leaderlessRegions: store ? leaderlessRegions(store.engine) : 0, checks };

@@ -10,7 +10,7 @@ import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { ClusterKey, grpcNet } from "@rhea/rpc";
 import { STORE_CONFIG, superviseStore, type Procedure, type RunningStore, type StoreConfig } from "@rhea/store";
 import { logRepair, openStoreKv, readProcedures } from "@rhea/store/env-node";
-import type { HandlerQueue } from "../handlers.js";
+import { ALL_KEYS, type HandlerQueue } from "../handlers.js";
 import { joinHooks } from "../join.js";
 import { KillSwitch } from "../kill-switch.js";
 import { killableDisk, killableNet, openKillableKv } from "../killable-env.js";
@@ -71,25 +71,29 @@ export async function startNode(plan: NodePlan, dependencies: NodeDependencies):
     if (killSwitch.isKilled) return;
     const error = withNodeAdvice(cause, plan, folders, current.storeId || recordedId);
     status.onStopped(error);
+    invocations.onMissed(ALL_KEYS);
     local.abort(`${error.code}: ${error.message}`);
     releasing = release();
     failure.reject(error);
   };
   const killSwitch = new KillSwitch(nodeScheduler, onFatal);
-  const status = new NodeStatus(disk, killSwitch.scheduler, invocations.counts);
+  const status = new NodeStatus(disk, killSwitch.scheduler, invocations.counts, plan.kind === "pd");
   /** The promises of a killed store never settle. */
   const unlessFailed = <T>(work: Promise<T>): Promise<T> => Promise.race([work, failed]);
 
   const [started, stopping] = [deferred(), deferred()];
   const current = { address: "", clusterId: 0, storeId: 0 };
+  const hasStarted = (): boolean => current.storeId !== 0;
   const onRunning = (store: RunningStore | undefined): void => {
     status.onRunning(store);
-    if (store === undefined) return;
+    if (store === undefined) {
+      if (hasStarted()) invocations.onMissed(ALL_KEYS);
+      return;
+    }
     const { clusterId, storeId } = store.identity;
     Object.assign(current, { address: store.registered.address, clusterId, storeId });
     started.resolve();
   };
-  const hasStarted = (): boolean => current.storeId !== 0;
   const shutdown = stopping.promise.then(() => "close()");
   const parts = { ...dependencies, procedures, folders, local, status, killSwitch };
   const running = runStore(plan, { ...parts, shutdown, hasStarted, onRunning, onFatal });

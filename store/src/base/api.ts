@@ -310,7 +310,7 @@ export interface MissedRange {
  */
 export interface InvocationListener {
   onInvoked(invocation: Invocation): void;
-  /** A snapshot has replaced a part of a region's log, with any invocations in it. */
+  /** A snapshot has replaced a part of the range's log, or the store's replica of the range has left or failed. */
   onMissed(range: MissedRange): void;
 }
 

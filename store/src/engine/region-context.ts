@@ -28,7 +28,14 @@ interface Engine {
 
 type Listeners = Pick<
   RegionContext,
-  "onInvoked" | "onSnapshotApplied" | "onLeadership" | "onChanged" | "onStored" | "onFault" | "onApplied"
+  | "onInvoked"
+  | "onSnapshotApplied"
+  | "onInvocationsMissed"
+  | "onLeadership"
+  | "onChanged"
+  | "onStored"
+  | "onFault"
+  | "onApplied"
 >;
 
 export function createRegionContext(
@@ -98,9 +105,11 @@ function createListeners(parts: EngineParts, tasks: BackgroundTasks, engine: Eng
     // Copies, because the application may change or keep them.
     onInvoked: ({ handler: name, key, value }) =>
       options.invocations?.onInvoked({ name, key: Buffer.from(key), args: Buffer.from(value ?? EMPTY_BYTES) }),
-    onSnapshotApplied: ({ start, end }) => {
+    onInvocationsMissed: ({ start, end }) =>
+      options.invocations?.onMissed({ start: boundOf(start), end: boundOf(end) }),
+    onSnapshotApplied: (range) => {
       parts.counters.snapshotsApplied++;
-      options.invocations?.onMissed({ start: boundOf(start), end: boundOf(end) });
+      listeners.onInvocationsMissed(range);
     },
     onLeadership: (region, isLeader, term) => {
       if (isLeader) parts.counters.electionsWon++;
@@ -120,6 +129,7 @@ function createListeners(parts: EngineParts, tasks: BackgroundTasks, engine: Eng
     onFault: (region, error) => {
       options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
       if (error.code === "DISK_FAILED") parts.fatal(error);
+      if (region.state === "live") listeners.onInvocationsMissed(region.descriptor);
       engine.keyspaces.reconcile(region);
       options.onRegionChanged?.(region.regionId);
     },

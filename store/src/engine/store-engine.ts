@@ -173,6 +173,12 @@ export class StoreEngineCore implements StoreEngine {
     });
   }
 
+  /** Whether a working replica on this store applies the log of the region with this latin1 key. */
+  hasReplica(key: string): boolean {
+    const region = this.#table.ranges.find(key);
+    return region?.state === "live" && !region.hasLeft && region.fault === undefined;
+  }
+
   regions(): RegionHandle[] {
     return this.#table.ranges
       .sorted()

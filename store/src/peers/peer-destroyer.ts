@@ -140,6 +140,7 @@ export class PeerDestroyer {
    */
   leave(region: Region): void {
     const { env, knownStores } = this.#store.options;
+    region.context.onInvocationsMissed(region.descriptor);
     if (knownStores === undefined) {
       env.scheduler.nextTurn(() => this.inBackground(this.#destroy(region, region.descriptor.epoch)));
       return;
@@ -183,6 +184,7 @@ export class PeerDestroyer {
   async #destroy(region: Region, epoch: Epoch, retainedEpoch?: Epoch): Promise<void> {
     if (region.state === "destroyed" || this.#store.isClosing()) return;
     const wasLive = region.state === "live";
+    if (wasLive && !region.hasLeft) region.context.onInvocationsMissed(region.descriptor);
     let isInstalling = false;
     this.#store.options.env.logger.log("info", "removing a peer: its region continues without it", {
       regionId: region.regionId,

@@ -135,6 +135,8 @@ export interface RegionContext extends StoreView {
   onApplied(commands: number): void;
   /** Called once for each CMD_INVOKE that is applied, and not for its retries. */
   onInvoked(command: Command): void;
+  /** Called when this store stops applying the log of a range. */
+  onInvocationsMissed(range: KeyRange): void;
   onSnapshotApplied(range: KeyRange): void;
 }
 

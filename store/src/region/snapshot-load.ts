@@ -59,6 +59,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   }
   await context.merges.freeRange(region, manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
+  const splitOff = region.state === "live" ? subtractRanges(region.descriptor, [manifest.descriptor]) : [];
   const file = await disk.open(`${files.directory}/${SNAPSHOT_FILES.data}`, { create: false });
   try {
     await checkData(region, manifest, file);
@@ -79,6 +80,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   // An unfenced keyspace has yet to load its index, and clears the flag itself.
   if (region.isFenced || keyspaceAt(manifest.descriptor.start, manifest.descriptor.end) === undefined)
     region.node?.setLoading(false);
+  for (const range of splitOff) context.onInvocationsMissed(range);
   context.onSnapshotApplied(manifest.descriptor);
   context.onChanged(region);
 }

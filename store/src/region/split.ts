@@ -88,6 +88,7 @@ function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undef
     // A peer of the child was here and is gone, or waits for its own snapshot: what is left of the range belongs to
     // nobody.
     context.retain(stored, `it split off from region ${parent.regionId} when its own peer here had ended`);
+    context.onInvocationsMissed(descriptor);
     return undefined;
   }
   const child = new Region(context, stored);

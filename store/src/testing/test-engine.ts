@@ -94,10 +94,14 @@ export async function openAtLevel(featureLevel: number, parts: Parts = {}): Prom
 }
 
 /** Opens the store beside others, which hold what the test puts into `answers`. */
-export async function openBeside({ stores, ...others }: Pick<Parts, "stores"> & Others = {}) {
+export async function openBeside({
+  stores,
+  invocations,
+  ...others
+}: Pick<Parts, "stores" | "invocations"> & Others = {}) {
   const answers = new Map<number, readonly RegionDescriptor[]>();
   const env = createVirtualEnv({ net: storesThatHold(answers, others) });
-  return { ...(await open({ env, stores })), answers };
+  return { ...(await open({ env, stores, invocations })), answers };
 }
 
 /** Commits that a peer on store 2 has taken the place of this store's. */

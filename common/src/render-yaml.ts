@@ -1,8 +1,8 @@
 import { loadYaml } from "../lazy/yaml.cjs";
 
 /**
- * What `JSON.stringify` keeps of a value, as YAML. Strings are quoted and escaped so that YAML 1.1 reads them alike: to it, `no` is a
- * boolean and U+2028 ends a line.
+ * What `JSON.stringify` keeps of a value, as YAML. Strings are quoted and escaped so that YAML 1.1 reads them alike:
+ * to it, `no` is a boolean and U+2028 ends a line.
  */
 export function renderYaml(value: unknown): string {
   const text = loadYaml().stringify(JSON.parse(JSON.stringify(value)), {

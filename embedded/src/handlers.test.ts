@@ -103,7 +103,9 @@ describe("HandlerQueue", () => {
       readPrice() {
         throw new RheaError("UNAVAILABLE", 'get "a\n    at secret": timed out');
       },
-      throwText: () => Promise.reject("secret" as unknown as Error),
+      throwText() {
+        throw "secret" as unknown;
+      },
     };
     const queue = new HandlerQueue({ handlers }, { clock: time.clock, scheduler: time.scheduler, logger });
     queue.start("kv");

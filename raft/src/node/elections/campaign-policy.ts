@@ -13,7 +13,7 @@ import type { RawNode } from "../../core/index.js";
 import type { Message, PeerId } from "../../core/types.js";
 import type { GroupHost, Membership } from "../group-host.js";
 
-/** A campaign is repeated after twice as long each time, until the delay has grown to this many quarters of a timeout. */
+/** The delay between repeats of a campaign doubles. They end when it reaches this many quarters of a timeout. */
 const MAX_DELAY_QUARTERS = 8;
 /** Bounds the delay before the first repeat of a PreVote, so that a long election timeout does not prolong it. */
 const PRE_VOTE_DELAY_TICKS = 3;

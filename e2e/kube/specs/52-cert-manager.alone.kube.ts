@@ -5,6 +5,7 @@ import { request } from "node:https";
 import { text } from "node:stream/consumers";
 import type { KeyPair } from "@rhea/operator";
 import { companyCa } from "../../harness/company-pki.js";
+import { resource } from "../../harness/local-cluster.js";
 import { responseTo } from "../../harness/probes.js";
 import {
   certificateIn,
@@ -158,5 +159,33 @@ describe("certificates from cert-manager", function () {
     }
     assert.deepEqual(await uids(), pods);
     for (const cluster of [demo, old]) assert.equal((await cluster.rheactl(["put", "a", "1"])).code, 0);
+  });
+
+  it("starts a cluster that is applied again after the issuer's CA has changed", async () => {
+    await demo.remove();
+    const claim = {
+      accessModes: ["ReadWriteOnce"],
+      storageClassName: "shared",
+      resources: { requests: { storage: "1Gi" } },
+    };
+    await lane.apply({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "backups" }, spec: claim });
+    const backup = { destination: { directory: { claimName: "backups", path: "again" } } };
+    const again = lane.rheaCluster("again");
+    const spec = { tls: tlsFrom("first"), pd: ONE, stores: ONE, regions: { replicas: 1 }, etcd: { enabled: true } };
+    const start = async () => {
+      await again.apply({ ...spec, backup, restoreFrom: { ifExists: true } });
+      await again.untilReady(100_000);
+      await lane.kubectl(["wait", "--for=condition=Ready", "rheakeyspace/orders", "--timeout=50s"]);
+    };
+    await lane.apply(resource("RheaKeyspace", "orders", { clusterName: "again" }));
+    await start();
+    assert.equal((await again.rheactl(["put", "a", "kept"])).code, 0);
+    await again.remove();
+    const third = companyCa("third", root);
+    await manager?.addIssuer("first", third, root);
+    await start();
+    assert.match((await again.rheactl(["get", "a"])).out, /kept/);
+    const hasCa = async () => (await secretTexts(lane, "orders-etcd"))["ca.crt"]?.includes(third.certPem);
+    await until("the keyspace's clients get the new CA", hasCa, 30_000);
   });
 });

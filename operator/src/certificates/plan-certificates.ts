@@ -18,7 +18,8 @@
  * A rotation starts when the CA nears its expiry or loses its key, on the `rotate-ca` annotation, or when the user
  * provides another CA. The special cases are:
  * - No CA Secret: `create` makes one. If leaves still trust the deleted CA, a rotation starts from that CA instead.
- * - The active CA has expired: `activate` does not wait for propagation, because nothing verifies anyway.
+ * - The active CA has expired, or cannot sign while no server has a certificate: `activate` does not wait, because
+ *   nothing serves anyway.
  * - The user provides another CA during a rotation: it becomes next-ca, and any old-ca stays trusted.
  * - An issuer signs the certificates: its CA is known only from its answers. An answer from another CA starts a
  *   rotation, and is written after `activate`. While the active CA has its key, `activate` waits for all answers.
@@ -154,8 +155,10 @@ function decide(input: CertificateInput): CertificatePlan {
   if (phase === "distributing") {
     const isDistributed = leaves.every((leaf) => !leaf.exists || (leaf.trusts && leaf.writtenMs !== undefined));
     const readyMs = since + policy.propagationMs;
-    const isDue = canActivate(input, active, next) && isDistributed && (isExpired || readyMs <= nowMs);
-    const awaited = isDue && !isExpired ? missingTrustReason(input, next) : undefined;
+    const servers = leaves.filter((_leaf, at) => input.wanted[at]?.usages !== "client");
+    const isUrgent = isExpired || (servers.length > 0 && servers.every((leaf) => !leaf.exists && leaf.needsIssuer));
+    const isDue = canActivate(input, active, next) && isDistributed && (isUrgent || readyMs <= nowMs);
+    const awaited = isDue && !isUrgent ? missingTrustReason(input, next) : undefined;
     if (isDue && awaited === undefined)
       return { ...report, actions: [activate(input, [...old, active.certificates])], nextMs: nowMs };
     return { ...report, blocked: refusal ?? awaited, actions: writes, nextMs: Math.min(readyMs, dueMs) };

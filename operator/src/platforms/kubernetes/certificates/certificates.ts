@@ -125,7 +125,10 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const isSettled = refused.length + plan.actions.length + plan.requests.length === 0;
   reconcilerState.certificates = isSettled ? { cacheKey, plan } : undefined;
   const { state, blocked } = outcome(plan, objects);
-  return { state, blocked: [...blocked, ...refused, ...late], missing: missing(), isWaiting };
+  const held = missing().filter((name) => plan.phase === "distributing" && issuer?.issued.has(name) === true);
+  const reason = "it is written once all processes have had two minutes to load the issuer's new CA";
+  const waits = held.map((object) => ({ object, reason, isWaiting: true }));
+  return { state, blocked: [...blocked, ...refused, ...late, ...waits], missing: missing(), isWaiting };
 }
 
 /**

@@ -5,6 +5,7 @@ import { nodeRng } from "@rhea/common/env-node";
 import { createCa, describeCertificate, type KeyPair } from "../../../certificates/index.js";
 import { splitPem } from "../../../certificates/parse.js";
 import { RESOURCES, type CertificateRequest } from "../../../kube/index.js";
+import { KEYSPACE_CLUSTER_LABEL } from "../../../specs/index.js";
 import { CLUSTERS } from "../deps.js";
 import { STORE, makeCertificateFixture } from "../testing/certificate-fixture.js";
 
@@ -64,7 +65,7 @@ async function answer({ metadata, spec }: CertificateRequest, issuer: Issuer, no
 }
 
 async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER) {
-  const cluster = makeCertificateFixture({ tls }, START_MS);
+  const cluster = makeCertificateFixture({ tls, etcd: { enabled: true } }, START_MS);
   const { fixture, sync, read, leaf, nowMs } = cluster;
   const issuer: Issuer = { ca: await newCa("first"), ...more };
   const requests = async () => (await fixture.kube.list(REQUESTS, { namespace: "ns" })).items;
@@ -215,6 +216,30 @@ describe("tls.issuerRef @slow", function () {
     assert.match(leaf().issuer, /second/);
     assert.equal(await steps(13, 5 * MINUTE_MS), "");
     assert.deepEqual(trusted(), [leaf().issuer]);
+  });
+
+  it("starts a cluster that is applied again after the issuer's CA has changed, without waiting for its keyspaces", async () => {
+    const { fixture, steps, read, leaf, issuer, restartOperator } = await makeCluster();
+    await steps(2);
+    const labels = { [KEYSPACE_CLUSTER_LABEL]: "demo" };
+    const ownerReferences = [{ apiVersion: "rheakv.io/v1alpha1", kind: "RheaKeyspace", name: "a", uid: "a" }];
+    const data = { "ca.crt": base64(read(STORE)["ca.crt"]!), "tls.crt": base64("x") };
+    fixture.put(RESOURCES.secrets, { metadata: { name: "a-etcd", namespace: "ns", labels, ownerReferences }, data });
+    for (const name of [STORE, "demo-client"]) await fixture.kube.delete(RESOURCES.secrets, { namespace: "ns", name });
+    issuer.ca = await newCa("second");
+    restartOperator();
+    assert.equal(await steps(3), "");
+    assert.match(leaf().issuer, /second/);
+  });
+
+  it("says that a lost Secret waits for a new CA to be distributed", async () => {
+    const { fixture, sync, steps, issuer } = await makeCluster();
+    await steps(2);
+    issuer.ca = await newCa("second");
+    await fixture.kube.delete(RESOURCES.secrets, { namespace: "ns", name: "demo-client" });
+    await steps(2);
+    const [{ object, isWaiting } = {}] = (await sync(1_000)).blocked;
+    assert.deepEqual([object, isWaiting], ["demo-client", true]);
   });
 
   it("drops the CA of an issuer that is reverted before it was used", async () => {

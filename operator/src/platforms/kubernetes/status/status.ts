@@ -73,7 +73,8 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
       standby: input.standby,
       gateway: input.gateway,
       minVolumeSizes: minVolumeSizes(objects),
-      certificates: certificates && certificatesStatus(certificates),
+      // Applying an empty object over a filled one would make it null, which the API server refuses.
+      certificates: certificates?.caExpiresMs === undefined ? undefined : certificatesStatus(certificates),
       autoscale: autoscaleStatus(plan, live?.autoscale, times),
       spread: spreadStatus(plan.spread, live?.spread, times),
       pdSpread: spreadStatus(plan.pdSpread, live?.pdSpread, times),

@@ -439,6 +439,7 @@ describe("rheactl", () => {
       hostClusterId: 0,
       restore: { backup: "b1", since: 5, atBootstrap: false },
       restoredFrom: "",
+      primaryCheck: 0,
       config: { regionMaxKeys: 100, repair: "operator", replicas: null } as never,
     });
     const { out } = await rheactl(["cluster", "--set", "regionMaxKeys=100", "--set", "schedulingPaused=true"]);

@@ -1780,6 +1780,7 @@ export interface ClusterInfoResponse {
   hostClusterId: number;
   restore: PdRestore | null;
   restoredFrom: string;
+  primaryCheck: PrimaryCheck;
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -1792,8 +1793,15 @@ export interface ClusterInfoResponseInit {
   readonly hostClusterId?: number | undefined;
   readonly restore?: PdRestoreInit | null | undefined;
   readonly restoredFrom?: string | undefined;
+  readonly primaryCheck?: PrimaryCheck | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
+export declare const PrimaryCheck: {
+  readonly CHECK_NOT_NEEDED: 0;
+  readonly CHECK_PENDING: 1;
+  readonly CHECK_PASSED: 2;
+};
+export type PrimaryCheck = (typeof PrimaryCheck)[keyof typeof PrimaryCheck];
 export interface PdRestore {
   backup: string;
   since: number;
@@ -1811,6 +1819,8 @@ export interface SetRestoreRequest {
   end: boolean;
   force: boolean;
   generation: number;
+  hasStandby: boolean | null;
+  isDrill: boolean;
 }
 export interface SetRestoreRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1818,6 +1828,8 @@ export interface SetRestoreRequestInit {
   readonly end?: boolean | undefined;
   readonly force?: boolean | undefined;
   readonly generation?: number | undefined;
+  readonly hasStandby?: boolean | null | undefined;
+  readonly isDrill?: boolean | undefined;
 }
 export declare const SetRestoreRequest: MessageCodec<SetRestoreRequest, SetRestoreRequestInit>;
 export interface SetRestoreResponse {
@@ -2505,6 +2517,7 @@ export interface StoreToPd {
   hotRanges: HotRange[];
   timestampsEndMs: number;
   latency: StoreLatency | null;
+  primaryCheck: PrimaryCheck;
 }
 export interface StoreToPdInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -2521,6 +2534,7 @@ export interface StoreToPdInit {
   readonly hotRanges?: readonly HotRangeInit[] | undefined;
   readonly timestampsEndMs?: number | undefined;
   readonly latency?: StoreLatencyInit | null | undefined;
+  readonly primaryCheck?: PrimaryCheck | undefined;
 }
 export declare const StoreToPd: MessageCodec<StoreToPd, StoreToPdInit>;
 export interface HotRange {
@@ -2594,6 +2608,7 @@ export interface PdToStore {
   timestampsEndMs: number;
   isRestoring: boolean;
   slowCause: string;
+  primaryCheck: PrimaryCheck;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -2607,6 +2622,7 @@ export interface PdToStoreInit {
   readonly timestampsEndMs?: number | undefined;
   readonly isRestoring?: boolean | undefined;
   readonly slowCause?: string | undefined;
+  readonly primaryCheck?: PrimaryCheck | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {

@@ -3191,6 +3191,7 @@ function readClusterInfoResponse(r) {
   let $hostClusterId = 0;
   let $restore = null;
   let $restoredFrom = "";
+  let $primaryCheck = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3204,12 +3205,13 @@ function readClusterInfoResponse(r) {
       case 64: $hostClusterId = r.uint64(); break;
       case 162: { const end = r.enter(); $restore = readPdRestore(r); r.leave(end); break; }
       case 170: $restoredFrom = r.stringVerify(); break;
+      case 176: $primaryCheck = r.int32(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom };
+  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck };
 }
-function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom }, w = new Writer()) {
+function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bootstrapped != null && $bootstrapped !== false) w.uint32(16).bool($bootstrapped);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(24).uint32($featureLevel);
@@ -3220,9 +3222,12 @@ function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootst
   if ($hostClusterId != null && $hostClusterId !== 0) w.uint32(64).uint64($hostClusterId);
   if ($restore != null) writePdRestore($restore, w.uint32(162).fork()).ldelim();
   if ($restoredFrom != null && $restoredFrom !== "") w.uint32(170).string($restoredFrom);
+  if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(176).int32($primaryCheck);
   return w;
 }
 export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (bytes) => readClusterInfoResponse(readerOf(bytes)) };
+
+export const PrimaryCheck = {"CHECK_NOT_NEEDED":0,"CHECK_PENDING":1,"CHECK_PASSED":2};
 
 function readPdRestore(r) {
   let $backup = "";
@@ -3253,6 +3258,8 @@ function readSetRestoreRequest(r) {
   let $end = false;
   let $force = false;
   let $generation = 0;
+  let $hasStandby = null;
+  let $isDrill = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3261,17 +3268,21 @@ function readSetRestoreRequest(r) {
       case 24: $end = r.bool(); break;
       case 32: $force = r.bool(); break;
       case 40: $generation = r.uint64(); break;
+      case 48: $hasStandby = r.bool(); break;
+      case 56: $isDrill = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, backup: $backup, end: $end, force: $force, generation: $generation };
+  return { header: $header, backup: $backup, end: $end, force: $force, generation: $generation, hasStandby: $hasStandby, isDrill: $isDrill };
 }
-function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, force: $force, generation: $generation }, w = new Writer()) {
+function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, force: $force, generation: $generation, hasStandby: $hasStandby, isDrill: $isDrill }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($backup != null && $backup !== "") w.uint32(18).string($backup);
   if ($end != null && $end !== false) w.uint32(24).bool($end);
   if ($force != null && $force !== false) w.uint32(32).bool($force);
   if ($generation != null && $generation !== 0) w.uint32(40).uint64($generation);
+  if ($hasStandby != null) w.uint32(48).bool($hasStandby);
+  if ($isDrill != null && $isDrill !== false) w.uint32(56).bool($isDrill);
   return w;
 }
 export const SetRestoreRequest = { encode: writeSetRestoreRequest, decode: (bytes) => readSetRestoreRequest(readerOf(bytes)) };
@@ -4611,6 +4622,7 @@ function readStoreToPd(r) {
   let $hotRanges = [];
   let $timestampsEndMs = 0;
   let $latency = null;
+  let $primaryCheck = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4628,12 +4640,13 @@ function readStoreToPd(r) {
       case 146: { const end = r.enter(); $hotRanges.push(readHotRange(r)); r.leave(end); break; }
       case 160: $timestampsEndMs = r.uint64(); break;
       case 170: { const end = r.enter(); $latency = readStoreLatency(r); r.leave(end); break; }
+      case 176: $primaryCheck = r.int32(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -4648,6 +4661,7 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($hotRanges != null) for (let i = 0; i < $hotRanges.length; i++) writeHotRange($hotRanges[i], w.uint32(146).fork()).ldelim();
   if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   if ($latency != null) writeStoreLatency($latency, w.uint32(170).fork()).ldelim();
+  if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(176).int32($primaryCheck);
   return w;
 }
 export const StoreToPd = { encode: writeStoreToPd, decode: (bytes) => readStoreToPd(readerOf(bytes)) };
@@ -4785,6 +4799,7 @@ function readPdToStore(r) {
   let $timestampsEndMs = 0;
   let $isRestoring = false;
   let $slowCause = "";
+  let $primaryCheck = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4799,12 +4814,13 @@ function readPdToStore(r) {
       case 160: $timestampsEndMs = r.uint64(); break;
       case 240: $isRestoring = r.bool(); break;
       case 250: $slowCause = r.stringVerify(); break;
+      case 256: $primaryCheck = r.int32(); break;
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -4816,6 +4832,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   if ($isRestoring != null && $isRestoring !== false) w.uint32(240).bool($isRestoring);
   if ($slowCause != null && $slowCause !== "") w.uint32(250).string($slowCause);
+  if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(256).int32($primaryCheck);
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };

@@ -65,6 +65,7 @@ export {
   STEP_BATCHES_LEVEL,
   TRANSACTIONS_LEVEL,
   TRANSACTION_IDS_LEVEL,
+  DRILL_LEVEL,
   STANDBY_LEVEL,
   TTL_CHECKS_LEVEL,
   TTL_LEVEL,
@@ -123,7 +124,7 @@ export {
 } from "./timing.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
 export { STANDBY_CALLS, standbyCallsOf, type StandbyCalls, type StoredRow } from "./standby-calls.js";
-export { NOT_PRIMARY, STANDBY_GATE } from "./standby.js";
+export { DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE } from "./standby.js";
 export { OPENING_PHASES, PROTOCOL_VERSION, UNKNOWN_TXN_OPS } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";

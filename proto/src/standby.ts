@@ -6,3 +6,10 @@ export const STANDBY_GATE = "standby";
 
 /** What such a cluster tells its clients. */
 export const NOT_PRIMARY = "the cluster is a standby, or is switching over: use the primary";
+
+/** What a cluster with a standby tells its clients after it has started. */
+export const NOT_CHECKED =
+  "the cluster has a standby, and is closed until its backup agent has read that no failover has replaced it";
+
+/** PD's `restoredFrom` while a standby is open for a drill. No restore point has this id. PD persists it. */
+export const DRILL_MARK = "drill";

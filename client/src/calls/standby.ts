@@ -59,14 +59,18 @@ export class RoutedStandbyCalls implements StandbyCalls {
     this.#pd = pd;
   }
 
-  async closeGate(generation: number, options: CallOptions): Promise<number> {
-    const request = { header: this.#pd.header, backup: STANDBY_GATE, generation };
+  async closeGate(generation: number, options: CallOptions & { readonly force?: boolean }): Promise<number> {
+    const request = { header: this.#pd.header, backup: STANDBY_GATE, generation, force: options.force };
     return (await this.#pd.call(PdMethods.SetRestore, request, this.#withTimeout(options))).timestampsEndMs;
   }
 
-  async openGate(generation: number, options: CallOptions): Promise<void> {
-    const request = { header: this.#pd.header, backup: STANDBY_GATE, generation, end: true };
+  async openGate(generation: number, options: CallOptions & { readonly isDrill?: boolean }): Promise<void> {
+    const request = { header: this.#pd.header, backup: STANDBY_GATE, generation, end: true, isDrill: options.isDrill };
     await this.#pd.call(PdMethods.SetRestore, request, this.#withTimeout(options));
+  }
+
+  async confirmPrimary(hasStandby: boolean, options: CallOptions): Promise<void> {
+    await this.#pd.call(PdMethods.SetRestore, { header: this.#pd.header, hasStandby }, this.#withTimeout(options));
   }
 
   async fences(range: KeyRange, options: CallOptions): Promise<Fence[]> {

@@ -18,6 +18,7 @@ describe("view of PD", () => {
           hostClusterId: 0,
           restore: null,
           restoredFrom: "",
+          primaryCheck: 0,
           version: "",
         }),
       stores: () => Promise.resolve([]),

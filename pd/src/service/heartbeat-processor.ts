@@ -3,7 +3,7 @@
  * reports through the pipeline.
  */
 import { RheaError, type Logger } from "@rhea/common";
-import type { RegionStats, StoreToPd } from "@rhea/proto";
+import { PrimaryCheck, type RegionStats, type StoreToPd } from "@rhea/proto";
 import {
   peerById,
   regionToProto,
@@ -62,7 +62,11 @@ export class HeartbeatProcessor {
   }
 
   /** Opens the session of a store that {@link StoreManager.putStore} has accepted. */
-  openSession(identity: StoreIdentity, stream: SessionStream): void {
+  openSession(
+    identity: StoreIdentity,
+    stream: SessionStream,
+    check: PrimaryCheck = PrimaryCheck.CHECK_NOT_NEEDED,
+  ): void {
     const { storeId, bootNonce } = identity;
     const older = this.#pd.sessions.get(storeId);
     const isTakenOver = older !== undefined && older.bootNonce !== bootNonce;
@@ -70,6 +74,8 @@ export class HeartbeatProcessor {
       ? { code: "STALE_IDENTITY", message: `store ${storeId}: a newer process of this store has started` }
       : undefined;
     this.#pd.sessions.open({ storeId, bootNonce, stream }, closeError);
+    const stores = this.#pd.cluster.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone");
+    this.#pd.sessions.reportPrimaryCheck(storeId, check, stores.length);
     this.#pd.cluster.stores.setConnected(storeId, true);
     this.#pd.cluster.stores.recordHeartbeat(storeId, null, this.#pd.nowMs());
     this.#pd.sessions.sendStores(storeId, this.#pd.storeManager.storeList());

@@ -58,7 +58,7 @@ export function serveHeartbeats(
       const identity = requireRegistered(identityOf(first), coordinator);
       await coordinator.storeManager.putStore(identity);
       if (!mayBegin(coordinator)) return;
-      coordinator.heartbeats.openSession(identity, sender);
+      coordinator.heartbeats.openSession(identity, sender, first.primaryCheck);
       const { storeId } = identity;
       admitted = {
         onMessage: (message) => coordinator.heartbeats.onMessage(storeId, message),

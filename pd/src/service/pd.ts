@@ -391,7 +391,7 @@ class PdMember implements Pd {
       config: configFor(coordinator, caller),
       version: this.#options.self().version,
       loss: coordinator.loss.state ?? null,
-      ...coordinator.restoreGate.state,
+      ...coordinator.restoreGate.effective,
     };
   }
 

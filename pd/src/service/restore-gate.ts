@@ -3,11 +3,21 @@
  * can begin closed.
  */
 import { RheaError, TaskQueue } from "@rhea/common";
-import { RAISE_LEVEL, type PdBootstrapRecord, type SetRestoreRequest } from "@rhea/proto";
+import {
+  DRILL_LEVEL,
+  DRILL_MARK,
+  PrimaryCheck,
+  RAISE_LEVEL,
+  STANDBY_GATE,
+  needsLevel,
+  type PdBootstrapRecord,
+  type SetRestoreRequest,
+} from "@rhea/proto";
 import type { Records } from "../metadata/index.js";
 import type { SessionTable } from "./sessions.js";
 
 const MAX_BACKUP_LENGTH = 4_096;
+const AWAITING_CHECK = { backup: STANDBY_GATE, since: 0, atBootstrap: false };
 
 /**
  * `restore` is null while the cluster is open. Its `backup` is empty if the cluster was bootstrapped closed and no
@@ -35,6 +45,13 @@ export class RestoreGate {
     return this.#state;
   }
 
+  /** What callers see. Stores that await their primary check close the cluster as a standby's gate does. */
+  get effective(): RestoreState & { readonly primaryCheck: PrimaryCheck } {
+    const { primaryCheck } = this.#pd.sessions;
+    const closed = primaryCheck === PrimaryCheck.CHECK_PENDING ? AWAITING_CHECK : null;
+    return { ...this.#state, restore: this.#state.restore ?? closed, primaryCheck };
+  }
+
   /** Adopts a state that is durable, and notifies the stores. */
   publish({ restore, restoredFrom }: RestoreState): void {
     this.#state = { restore, restoredFrom };
@@ -44,6 +61,14 @@ export class RestoreGate {
   /** Begins or ends a restore, after all earlier requests; durable when it resolves. */
   change(request: SetRestoreRequest, wallMs: number): Promise<void> {
     return this.#changes.run(async () => {
+      const level = this.#pd.featureLevel();
+      if ((request.hasStandby !== null || request.isDrill) && level < DRILL_LEVEL)
+        throw new RheaError("VERSION_UNSUPPORTED", needsLevel("this change of a standby's gate", DRILL_LEVEL, level));
+      if (request.hasStandby !== null) {
+        const { CHECK_PASSED, CHECK_NOT_NEEDED } = PrimaryCheck;
+        this.#pd.sessions.broadcastPrimaryCheck(request.hasStandby ? CHECK_PASSED : CHECK_NOT_NEEDED);
+        return;
+      }
       const record = await this.#pd.records.readBootstrap();
       if (record === undefined) throw new RheaError("SERVER_BUSY", "the cluster has no store yet: retry");
       const { end, generation } = request;
@@ -51,7 +76,7 @@ export class RestoreGate {
         const why = `the gate is at generation ${record.gateGeneration}, not ${generation}`;
         throw new RheaError("OPERATION_REFUSED", `${why}: is another backup agent running?`);
       }
-      const state = nextState(record, request, this.#pd.featureLevel(), wallMs);
+      const state = nextState(record, request, level, wallMs);
       await this.#pd.records.saveBootstrap({
         ...record,
         ...state,
@@ -73,6 +98,7 @@ function nextState(state: RestoreState, request: SetRestoreRequest, level: numbe
     throw new RheaError("INVALID_ARGUMENT", `a backup's name needs 1 to ${MAX_BACKUP_LENGTH} characters`);
   if (restore !== null && restore.backup !== "" && restore.backup !== backup && !force)
     throw new RheaError("OPERATION_REFUSED", `a restore of ${restore.backup} is unfinished: run that restore again`);
+  if (end && request.isDrill) return { restore: null, restoredFrom: DRILL_MARK };
   if (end) return { restore: null, restoredFrom: restore?.backup === backup ? backup : restoredFrom };
   if (restore === null && level < RAISE_LEVEL) {
     const why = `restores need feature level ${RAISE_LEVEL}, the cluster is at ${level}`;

@@ -5,17 +5,19 @@
  * ends. Callers repeat steps until they are done, and send the stores, settings and members to each new session.
  */
 import type { Scheduler } from "@rhea/common";
-import type {
-  ClusterConfigInit,
-  DestroyPeerInit,
-  ErrorInit,
-  OperationStepInit,
-  PdMemberInit,
-  PdToStoreInit,
-  StoreInit,
-  StoreLearnersInit,
-  StoreToPd,
+import {
+  PrimaryCheck,
+  type ClusterConfigInit,
+  type DestroyPeerInit,
+  type ErrorInit,
+  type OperationStepInit,
+  type PdMemberInit,
+  type PdToStoreInit,
+  type StoreInit,
+  type StoreLearnersInit,
+  type StoreToPd,
 } from "@rhea/proto";
+import { clusterCheck, inheritedCheck } from "./primary-check.js";
 
 /** The sending side of a store's stream. */
 export interface SessionStream {
@@ -47,6 +49,7 @@ export interface Session {
 
 interface OpenSession extends Session {
   outbox: Outbox | undefined;
+  primaryCheck: PrimaryCheck;
 }
 
 /** All sessions. Invariant: at most one per store; the newest wins. */
@@ -81,7 +84,31 @@ export class SessionTable {
   open(session: Session, error: ErrorInit | undefined): void {
     const older = this.#sessions.get(session.storeId);
     if (older !== undefined) this.#end(older, error);
-    this.#sessions.set(session.storeId, { ...session, outbox: undefined });
+    this.#sessions.set(session.storeId, { ...session, outbox: undefined, primaryCheck: PrimaryCheck.CHECK_NOT_NEEDED });
+  }
+
+  /** Of all connected stores together. */
+  get primaryCheck(): PrimaryCheck {
+    return clusterCheck(this.#primaryChecks());
+  }
+
+  /** Call it right after `open`, with what the store has reported. `storeCount` includes stores that are down. */
+  reportPrimaryCheck(storeId: number, check: PrimaryCheck, storeCount: number): void {
+    const session = this.#sessions.get(storeId);
+    if (session !== undefined) session.primaryCheck = check;
+    const inherited = inheritedCheck(this.#primaryChecks(), storeCount);
+    if (inherited !== undefined) this.broadcastPrimaryCheck(inherited);
+  }
+
+  broadcastPrimaryCheck(check: PrimaryCheck): void {
+    for (const session of this.#sessions.values()) {
+      if (session.primaryCheck !== check) this.#outbox(session.storeId);
+      session.primaryCheck = check;
+    }
+  }
+
+  #primaryChecks(): PrimaryCheck[] {
+    return Array.from(this.#sessions.values(), ({ primaryCheck }) => primaryCheck);
   }
 
   /** Forgets a stream that closed. Returns false if it is not the store's present one. */
@@ -164,7 +191,8 @@ export class SessionTable {
       const learners = outbox?.config === undefined ? null : this.#learnersOf(session.storeId);
       const slowCause = this.#slowCauses.get(session.storeId) ?? "";
       const always = { featureLevel: this.#featureLevel(), timestampsEndMs: this.#timestampsEndMs, slowCause };
-      if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always, isRestoring: this.#isRestoring });
+      const gate = { isRestoring: this.#isRestoring, primaryCheck: session.primaryCheck };
+      if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always, ...gate });
     }
     this.#dirty.clear();
   }

@@ -1,7 +1,9 @@
 /** Handlers of the timestamp oracle's RPCs. */
 import { RheaError } from "@rhea/common";
 import {
+  NOT_CHECKED,
   NOT_PRIMARY,
+  PrimaryCheck,
   STANDBY_GATE,
   TIMESTAMP_LIMITS,
   type RaiseTimestampsRequest,
@@ -26,6 +28,7 @@ export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => b
       "SERVER_BUSY",
       "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later",
     );
+  if (pd.sessions.primaryCheck === PrimaryCheck.CHECK_PENDING) throw new RheaError("SERVER_BUSY", NOT_CHECKED);
   if (pd.sessions.size === 0 && pd.nowMs() - pd.timestamps.sinceMs < STORE_WAIT_MS)
     throw new RheaError("SERVER_BUSY", `PD's new leader waits up to ${STORE_WAIT_MS} ms to hear from a store: retry`);
   return pd.timestamps.take(count, isWanted);

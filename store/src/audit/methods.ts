@@ -110,7 +110,7 @@ export const METHOD_RULES: ReadonlyMap<string, Rule<unknown>> = new Map([
     AnnounceStore: INTERNAL,
     AnnounceMember: INTERNAL,
     SetClusterConfig: fields("config"),
-    SetRestore: fields("backup", "end", "force"),
+    SetRestore: fields("backup", "end", "force", "hasStandby", "isDrill"),
     RaiseTimestamps: fields("physicalMs"),
     DrainStore: ofStore,
     CancelDrain: ofStore,

@@ -106,7 +106,7 @@ export class StoreEngineCore implements StoreEngine {
     this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#table.ranges, this.admission, {
       diskTimes: parts.counters,
-      isFenced: () => this.isFenced,
+      isFenced: () => this.isFenced || this.restoreGate.awaitsCheck,
       isRestoring: () => this.restoreGate.isClosed,
       featureLevel: () => this.featureLevel,
       slowCause: () => this.slowCause,

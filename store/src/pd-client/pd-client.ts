@@ -228,7 +228,8 @@ export class PdClient {
             hasHistory: engine.hasHistory(),
             learners: learners.settings ?? null,
           };
-      this.#send({ store, timestampsEndMs: timestamps.endMs, ...this.#fullRound(), ...cachedMetadata });
+      const { primaryCheck } = engine.restoreGate;
+      this.#send({ store, primaryCheck, timestampsEndMs: timestamps.endMs, ...this.#fullRound(), ...cachedMetadata });
       void this.#sendStats();
       this.#nextRound();
     });
@@ -253,6 +254,7 @@ export class PdClient {
     if (message.learners !== null) this.#options.learners.update(message.learners);
     this.#options.timestamps.update(message.timestampsEndMs);
     if (pdHasMetadata) engine.restoreGate.set(message.isRestoring);
+    if (pdHasMetadata) engine.restoreGate.setPrimaryCheck(message.primaryCheck);
     if (message.slowCause !== engine.slowCause) {
       engine.slowCause = message.slowCause;
       this.#options.onSlowCause?.(message.slowCause);

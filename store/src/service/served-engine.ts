@@ -18,7 +18,7 @@ export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "re
   readonly readCuts: CutCoordinator;
   readonly admission: AdmissionController;
   readonly isClosing: boolean;
-  readonly restoreGate: { readonly isClosed: boolean };
+  readonly restoreGate: { readonly isClosed: boolean; readonly awaitsCheck: boolean };
   readonly isFenced: boolean;
   /** `errorFor`: what to answer for a region that was merged away, if this store knows its successors. */
   readonly merges: { errorFor(regionId: number): RheaError | undefined };

@@ -4,7 +4,7 @@
  */
 import { RheaError, asBuffer, type RpcStream } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
-import { CommandKind, type Read, type RequestPart } from "@rhea/proto";
+import { CommandKind, NOT_CHECKED, type Read, type RequestPart } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { FlushQueue } from "../base/flush-queue.js";
 import { isRenewal } from "../region/commands/renew.js";
@@ -122,8 +122,9 @@ export class StreamDispatcher {
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
     if (engine.restoreGate.isClosed && !this.isRestoreClient) {
       if (engine.isFenced) return fencedError();
-      const why =
-        "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later";
+      const why = engine.restoreGate.awaitsCheck
+        ? NOT_CHECKED
+        : "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later";
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });
     }
     return undefined;

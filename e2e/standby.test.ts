@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import type { StandbyStatus } from "@rhea/backup";
 import type { RheaClient } from "@rhea/client";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, killAll, launch, run, until, type Running } from "./harness/process.js";
@@ -11,13 +13,18 @@ import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
 
 const WAIT_MS = 120_000;
 const HOUR_MS = 3_600_000;
+const CHECK_OUT = fileURLToPath(new URL("../images/check-out.mjs", import.meta.url));
 const REFUSED = /the cluster is a standby/;
 
-async function startSite(folder: string, name: string) {
+type Programs = Pick<typeof PROGRAMS, "pd" | "store" | "rheactl">;
+
+async function startSite(folder: string, name: string, first: Programs = PROGRAMS) {
   const [pd = "", store = "", etcd = "", status = ""] = await freeAddresses(4);
   const hand = new HandCluster(folder, name, 1);
   hand.flags["pd-0"] = ["--replicas", "1"];
   hand.storeFlags = ["--etcd.address", etcd];
+  let programs = first;
+  [hand.pdProgram, hand.storeProgram] = [programs.pd, programs.store];
   await hand.start(["pd-0", "store-0"], { "pd-0": pd, "store-0": store });
   let agent: Running | undefined;
   const read = async () =>
@@ -28,10 +35,17 @@ async function startSite(folder: string, name: string) {
     kv: await hand.client(),
     rheactl: (line: string) => run(PROGRAMS.rheactl, ["--pd", pd, ...line.split(" ")], { timeoutMs: WAIT_MS }),
     killAgent: () => agent?.stop("SIGKILL"),
+    /** A loss of power, after which the servers run this build. No agent runs. */
+    async restart() {
+      await Promise.all([agent?.stop("SIGKILL"), hand.stop(["pd-0", "store-0"], "SIGKILL")]);
+      programs = PROGRAMS;
+      [hand.pdProgram, hand.storeProgram] = [programs.pd, programs.store];
+      await hand.start(["pd-0", "store-0"]);
+    },
     async agent(flags: string) {
       await agent?.stop("SIGKILL");
       agent = launch(
-        PROGRAMS.rheactl,
+        programs.rheactl,
         `--pd ${pd} backup run --interval 500ms --status-listen ${status} ${flags}`.split(" "),
       );
       await agent.says(/archiving to|standing by/, WAIT_MS);
@@ -124,6 +138,32 @@ describe("a standby", function () {
       assert.match((await west.rheactl(line)).err, REFUSED);
   });
 
+  it("is drilled unknown to its primary, which starts closed without its agent", async () => {
+    await west.agent(`${to} --drill`);
+    await west.until(({ reason }) => reason === "Drill");
+    await west.kv.put("n/1", "drill");
+    assert.match((await west.rheactl("standby")).out, /Role: +Drill\n[^]*has no standby/);
+    assert.match((await west.rheactl(`backup run --once ${to}`)).err, /in a drill/);
+    assert.match((await west.rheactl("standby --force-open")).err, /is for a primary/);
+    assert.match((await west.rheactl(`backup run ${to} --drill --failover-from-epoch 1`)).err, /leave out --drill/);
+    assert.match((await west.rheactl(`backup run ${to} --sequence-margin 1`)).err, /need --failover-from-epoch/);
+
+    await serves(east);
+    await east.restart();
+    await assert.rejects(east.kv.put("n/2", "early", { timeoutMs: 2_000 }));
+    assert.match((await east.rheactl("standby")).out, /closed since its start/);
+    assert.equal((await east.rheactl("standby --force-open")).code, 0);
+    await east.kv.put("n/2", "later");
+    await east.agent(to);
+    const readsBack = async () => (await east.rheactl(`backup get n/2 ${to.replace("--to", "--from")}`)).out;
+    await until("the write is archived", async () => (await readsBack()).includes("later"), WAIT_MS);
+    await east.restart();
+
+    await west.agent(`${to} --failover-from-epoch 1`);
+    await serves(west);
+    assert.deepEqual((await west.kv.multiGet(["n/1", "n/2"])).map(String), ["v1", "later"]);
+  });
+
   it("refuses a wrong location, a wrong key and a cluster with data, and changes nothing", async () => {
     mkdirSync(at("elsewhere"));
     await west.agent(`--to ${at("elsewhere")} --standby`);
@@ -135,5 +175,49 @@ describe("a standby", function () {
     await says(west, /has data of its own/);
     assert.deepEqual(await contentOf(west.kv), [["own", Buffer.from("1")]]);
     assert.ok(!["backups", "elsewhere"].some((name) => existsSync(at(name, "sites"))));
+  });
+});
+
+describe("a pair of release 0.3.0", function () {
+  this.timeout(1_200_000);
+  afterEach(killAll);
+  const at = folderPerTest();
+
+  it("is upgraded, switches over and is drilled @long", async () => {
+    const built = await run(CHECK_OUT, ["e3aaf4e4", at("old")], { timeoutMs: 5 * WAIT_MS });
+    assert.equal(built.code, 0, built.err);
+    const [pd, store] = [at("old/pd/dist/bin/rhea-pd.js"), at("old/store/dist/bin/rhea-store.js")];
+    const old = { pd, store, rheactl: at("old/cli/dist/bin/rheactl.js") };
+    const [east, west] = await Promise.all([startSite(at(), "east", old), startSite(at(), "west", old)]);
+    const to = `--to ${at("backups")}`;
+    const switchOver = async (from: Site, next: Site) => {
+      await Promise.all([next.agent(to), from.agent(`${to} --standby`)]);
+      await serves(next);
+      await catchesUp(from);
+    };
+    try {
+      await east.kv.put("first", "1");
+      await (await east.agent(to)).says(/restorable/, WAIT_MS);
+      await west.agent(`${to} --standby`);
+      await catchesUp(west);
+      await switchOver(east, west);
+      for (const [site, flags] of [
+        [east, `${to} --standby`],
+        [west, to],
+      ] as const) {
+        await site.restart();
+        await site.agent(flags);
+        const isUpgraded = async () => (await site.kv.admin.clusterInfo()).featureLevel === FEATURE_LEVEL;
+        await until("the new feature level is active", isUpgraded, WAIT_MS);
+        await west.kv.getSequence("ids", 1);
+        await catchesUp(east);
+      }
+      await switchOver(west, east);
+      assert.deepEqual([String(await east.kv.get("first")), (await east.kv.getSequence("ids", 1)).start], ["1", 2]);
+      await west.agent(`${to} --drill`);
+      assert.equal((await west.until(({ reason }) => reason === "Drill")).epoch, 3);
+    } finally {
+      await Promise.all([east.hand.close(), west.hand.close()]);
+    }
   });
 });

@@ -29,8 +29,14 @@ export function addBackupCommands(program: Command, run: Runner): void {
     .option("--s3-sse <algorithm>", "ask for server-side encryption: AES256, aws:kms or aws:kms:dsse")
     .option("--s3-sse-kms-key-id <key>", "the KMS key for server-side encryption; --s3-sse then defaults to aws:kms")
     .option("--standby", "follow the cluster that archives there; a primary first hands over to a standby without it")
+    .option("--drill", "open this standby for clients, unknown to the primary; without it, their writes are discarded")
     .option("--source-cluster <id>", "whom a new standby follows, if unrelated clusters share the location")
     .option("--failover-from-epoch <n>", "promote this standby without the primary of that epoch; may lose writes")
+    .option(
+      "--revision-margin <n>",
+      "for a failover: added to fencing tokens and etcd revisions; default: as for restore",
+    )
+    .option("--sequence-margin <n>", "for a failover: added to sequences; default: as for restore")
     .option("--scratch-dir <dir>", "where a standby sorts increments; default: TMPDIR")
     .option("--status-listen <address>", "serve /healthz and /status on host:port")
     .action(run(lazy(async () => (await import("./backup/run.js")).runBackup)));
@@ -53,6 +59,7 @@ export function addBackupCommands(program: Command, run: Runner): void {
   program
     .command("standby")
     .description("show whether the cluster is the primary, and a standby's lag")
+    .option("--force-open", "let a primary serve that has started and cannot check whether a failover has replaced it")
     .action(run(lazy(async () => (await import("./backup/standby.js")).showStandby)));
 }
 

@@ -24,8 +24,9 @@ export class HandCluster {
   /** More flags for single members, and for Node itself. */
   readonly flags: Record<string, readonly string[]> = {};
   nodeFlags: readonly string[] = [];
-  /** What stores run from their next start on. */
+  /** What stores and PD members run from their next start on. */
   storeProgram = PROGRAMS.store;
+  pdProgram = PROGRAMS.pd;
   readonly #folder: string;
   readonly #name: string;
   readonly #pds: readonly string[];
@@ -186,7 +187,7 @@ export class HandCluster {
     ];
     const command = member.startsWith("store")
       ? [this.storeProgram, ...common, "--pd", pds.join(","), ...this.storeFlags]
-      : [PROGRAMS.pd, ...common, ...(member === "pd-0" ? [] : ["--join", pds.join(",")])];
+      : [this.pdProgram, ...common, ...(member === "pd-0" ? [] : ["--join", pds.join(",")])];
     const [first = "", ...rest] = [...this.nodeFlags, ...command];
     return launch(first, rest);
   }

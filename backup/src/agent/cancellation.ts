@@ -16,11 +16,23 @@ export function pause(scheduler: Scheduler, delayMs: number, signal: AbortSignal
   });
 }
 
-/** Stops waiting after `limitMs`. The work goes on. */
-export function within<T>(scheduler: Scheduler, limitMs: number, work: Promise<T>, late: () => RheaError): Promise<T> {
+/** Stops waiting after `limitMs`, or with the reason of `signal`. The work goes on. */
+export function within<T>(
+  scheduler: Scheduler,
+  limitMs: number,
+  work: Promise<T>,
+  late: () => RheaError,
+  signal?: AbortSignal,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = scheduler.setTimer(Math.max(0, limitMs), () => reject(late()));
-    void work.then(resolve, reject).finally(() => timer.cancel());
+    const cancel = (): void => reject(RheaError.from(signal?.reason));
+    if (signal?.aborted === true) cancel();
+    signal?.addEventListener("abort", cancel);
+    void work.then(resolve, reject).finally(() => {
+      timer.cancel();
+      signal?.removeEventListener("abort", cancel);
+    });
   });
 }
 

@@ -7,7 +7,7 @@
  * after `holdMs`, which keeps a failed agent from blocking writes.
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
-import { BackupMethods, MAX_CUT_HOLD_MS, NOT_PRIMARY } from "@rhea/proto";
+import { BackupMethods, DRILL_MARK, MAX_CUT_HOLD_MS, NOT_PRIMARY } from "@rhea/proto";
 import { CLOCK_TOLERANCE_MS, type Cut, type CutSource } from "./cut.js";
 import { openCut } from "./open-cut.js";
 import { selectRegions } from "./select-regions.js";
@@ -25,6 +25,7 @@ const RETRY_STEP_MS = 25;
 const RESTORING_RETRY_MS = 250;
 /** The wait before a retry, as a multiple of the time for which writes were paused. */
 const RETRY_PER_PAUSE_RATIO = 2;
+const IN_DRILL = "the cluster is a standby in a drill, whose writes are never backed up";
 
 type CutEnvironment = Pick<Environment, "net" | "clock" | "scheduler" | "rng">;
 
@@ -44,7 +45,8 @@ interface Attempt {
 
 /**
  * `take` throws UNAVAILABLE if no store answers, VERSION_UNSUPPORTED if one is too old, OPERATION_REFUSED during a
- * restore, PERMISSION_DENIED or CANCELLED. `close` ends the connections to the stores, and leaves `admin` open.
+ * restore or a drill, PERMISSION_DENIED or CANCELLED. `close` ends the connections to the stores, and leaves
+ * `admin` open.
  */
 export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): CutSource & { close(): void } {
   const { clock, scheduler } = env;
@@ -54,6 +56,8 @@ export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): Cu
   async function refresh(signal: AbortSignal | undefined): Promise<void> {
     await stores.refresh(signal);
     if (stores.isRestoring) throw restoring();
+    if (stores.restoredFrom === DRILL_MARK)
+      throw new RheaError("OPERATION_REFUSED", IN_DRILL, { details: { summary: IN_DRILL } });
   }
 
   async function take(signal?: AbortSignal): Promise<Cut> {

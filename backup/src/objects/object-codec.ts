@@ -110,8 +110,7 @@ function findKey(name: string, keyId: string, keys: readonly EncryptionKey[]): E
     keys.length === 0
       ? "no encryption key was given: set --encryption-key-file"
       : `the wrong key was given (${keys.map(({ id }) => id).join(", ")}): add the right one to --encryption-key-file`;
-  const summary =
-    "the destination's backups are encrypted with a key that is missing: add it to --encryption-key-file, or change --to to a new location";
+  const summary = `the destination's backups are encrypted with a key that is missing (${keyId}): add it to --encryption-key-file, or change --to to a new location`;
   throw new RheaError("INVALID_CONFIG", `backup object ${name} is encrypted with key ${keyId}, but ${problem}`, {
     details: { summary },
   });

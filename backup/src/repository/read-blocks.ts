@@ -8,8 +8,15 @@ import type { BlockRef, ObjectRef, PointRange, Repository, RestorePoint } from "
 
 const READ_AHEAD_BYTES = 16 << 20;
 
+const MISSING = "is missing: put it back, or choose another point (rheactl backup list)";
+
 export function missing(name: string): RheaError {
-  return corruptObject(name, "is missing: put it back, or choose another point (rheactl backup list)");
+  return corruptObject(name, MISSING);
+}
+
+/** In a replicated bucket, such an object may still arrive. */
+export function isMissing(thrown: unknown): boolean {
+  return RheaError.from(thrown).message.endsWith(MISSING);
 }
 
 /** Whether a read failed because the object is damaged or missing, or has another encryption key or a newer format. */

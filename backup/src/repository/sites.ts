@@ -26,6 +26,8 @@ export interface Epoch {
   readonly handover?: { readonly timestampsEndMs: number; readonly locks: string };
   /** For a forced failover: what it added to the counters. */
   readonly margins?: { readonly revision: number; readonly sequence: number };
+  /** For a forced failover in another location than the one that the standby had followed. */
+  readonly location?: string;
 }
 
 /** Where a primary archives now, by the names of manifests. */
@@ -50,8 +52,11 @@ export interface SiteRecord {
   /** The ID of the first primary. */
   readonly groupId: number;
   readonly clusterId: number;
-  /** `Fenced`: a former primary that a forced failover has replaced. It still has its own data. */
-  readonly role: "Primary" | "Standby" | "Promoting" | "Fenced";
+  /**
+   * `Fenced`: a former primary that a forced failover has replaced. It still has its own data. `Drill`: a standby
+   * that is open for clients, which is never published.
+   */
+  readonly role: "Primary" | "Standby" | "Promoting" | "Fenced" | "Drill";
   readonly wantsPrimary: boolean;
   /** The recent ones, oldest first. */
   readonly epochs: readonly Epoch[];
@@ -59,13 +64,15 @@ export interface SiteRecord {
   /** Set until a new standby has been found empty behind its fences. */
   readonly isJoining?: boolean | undefined;
   readonly position?: Position | undefined;
-  /** Where it last found its group. A failover without the location is only for this one. */
+  /** Set from a forced failover until a location has its epoch. */
+  readonly isUnannounced?: boolean | undefined;
+  /** Where it last found its group at work. A failover without the location is only for this one. */
   readonly location?: string | undefined;
   /** While it is set, the rows are of no single point. Without `after`, all rows are compared. */
   readonly applying?:
     | { readonly manifest: string; readonly after: ObjectRef | undefined; readonly epoch: number }
     | undefined;
-  /** Fixed before a promotion begins, so that repeating it adds no margin twice. */
+  /** Fixed before a promotion or a drill begins, so that repeating it adds no margin twice. */
   readonly promotedRevision?: number | undefined;
   /** The point with the last writes of a primary that a forced failover has replaced. */
   readonly divergedPoint?: string | undefined;
@@ -133,7 +140,7 @@ export async function putSiteObject(
 /** Reads the newest record of each site, with one request while none has changed. */
 export class SiteReader {
   /** The clusters whose records the last read skipped: damaged, newer, or encrypted with another key. */
-  unreadable: number[] = [];
+  unreadable = new Map<number, RheaError>();
   readonly #repository: Repository;
   #cache = new Map<string, SiteRecord>();
 
@@ -148,7 +155,7 @@ export class SiteReader {
       const clusterId = NAME.exec(name)?.[1];
       if (clusterId !== undefined) newest.set(Number(clusterId), name);
     }
-    const [records, unreadable] = [new Map<string, SiteRecord>(), new Array<number>()];
+    const [records, unreadable] = [new Map<string, SiteRecord>(), new Map<number, RheaError>()];
     const load = async (name: string): Promise<SiteRecord> => {
       const stored = await store.get(name);
       if (stored === undefined) throw new RheaError("UNAVAILABLE", `${name} was replaced while it was read; retry`);
@@ -159,7 +166,7 @@ export class SiteReader {
         records.set(name, this.#cache.get(name) ?? (await load(name)));
       } catch (thrown) {
         if (!isUnreadable(thrown)) throw thrown;
-        unreadable.push(clusterId);
+        unreadable.set(clusterId, RheaError.from(thrown));
       }
     }
     [this.#cache, this.unreadable] = [records, unreadable];

@@ -3,14 +3,14 @@
  * the new position. An interrupted point is finished before any other begins.
  */
 import { timestampParts } from "@rhea/client";
-import { sleep, type KeyRange } from "@rhea/common";
+import { RheaError, sleep, type KeyRange } from "@rhea/common";
 import { rowPrefixes, type ClusterConfigInit } from "@rhea/proto";
 import type { AgentOptions } from "../agent/agent.js";
-import { listSegmentFrom } from "../repository/chain.js";
+import { listHeads, listSegmentFrom } from "../repository/chain.js";
 import { earliestTimeOf } from "../repository/data-order.js";
 import { readManifest, type Manifest } from "../repository/manifest.js";
 import { entryNamed, isAtOrAfter, type ManifestEntry } from "../repository/names.js";
-import { isUnreadable } from "../repository/read-blocks.js";
+import { isMissing, isUnreadable } from "../repository/read-blocks.js";
 import { MAX_POINT_GAP_MS, type ObjectRef } from "../repository/restore-point.js";
 import { currentEpoch, type ArchiveHead, type Position } from "../repository/sites.js";
 import { unionOf } from "../restore/layers.js";
@@ -23,6 +23,8 @@ import type { LocalSite } from "./local-site.js";
 import { mirrorRows } from "./mirror-rows.js";
 
 const ARCHIVED_KINDS = rowPrefixes("restored", "resolved");
+/** How long the objects of a point that a search has found may take to arrive in a replicated bucket. */
+const ARRIVAL_LIMIT_MS = 15 * 60_000;
 
 export interface FollowerOptions extends Pick<AgentOptions, "repository" | "env"> {
   readonly scratch: Scratch;
@@ -44,16 +46,47 @@ export class Follower {
   readonly #site: LocalSite;
   readonly #options: FollowerOptions;
   #nextSearchMs = -Infinity;
+  /** A search's result that is not whole yet. The next one would find a newer point, which is not whole either. */
+  #awaited: { readonly head: ArchiveHead; readonly untilMs: number } | undefined;
 
   constructor(site: LocalSite, options: FollowerOptions) {
     this.#site = site;
     this.#options = options;
   }
 
-  /** Applies the newest complete point of the current epoch. `published` is absent until the primary has said it. */
+  /**
+   * Applies the newest whole point of the current epoch, and then throws if a newer one is not whole. `published` is
+   * absent until the primary has said it.
+   */
   async catchUp(published: ArchiveHead | undefined): Promise<void> {
+    if (published !== undefined) return this.#catchUp(published);
+    const nowMs = this.#options.env.clock.monotonicMs();
+    const awaited = this.#awaited !== undefined && nowMs < this.#awaited.untilMs ? this.#awaited : undefined;
+    const head = awaited?.head ?? (await this.#search());
+    this.#awaited = undefined;
+    try {
+      await this.#catchUp(head);
+    } catch (thrown) {
+      if (head !== undefined && isMissing(thrown))
+        this.#awaited = awaited ?? { head, untilMs: nowMs + ARRIVAL_LIMIT_MS };
+      throw thrown;
+    }
+  }
+
+  /** For a failover. The primary may have been lost before it could publish its last segment. */
+  async lastHead(published: ArchiveHead | undefined): Promise<ArchiveHead | undefined> {
+    const { repository } = this.#options;
+    const { record } = this.#site;
+    const { clusterId } = currentEpoch(record);
+    if (published === undefined) return undefined;
+    const isLater = ({ segment }: { segment: string }): boolean => segment > entryNamed(published.manifest).segment;
+    if (!(await listHeads(repository.store, `${clusterId}-`)).some(isLater)) return published;
+    const { entry } = await newestPoint(repository, record.clusterId, clusterId);
+    return isLater(entry) ? { manifest: entry.name } : published;
+  }
+
+  async #catchUp(head: ArchiveHead | undefined): Promise<void> {
     const { epoch } = currentEpoch(this.#site.record);
-    const head = published ?? (await this.#search());
     await this.#continue(epoch, head?.manifest);
     const { position, applying } = this.#site.record;
     const at = applying === undefined && position?.epoch === epoch ? position.manifest : undefined;
@@ -61,7 +94,8 @@ export class Follower {
     const { link } = head;
     const skipsBase = at && link && isAtOrAfter(at.name, link.from);
     const after = skipsBase ? (await readManifest(this.#options.repository, entryNamed(link.base))).self : at;
-    await this.#apply(await this.#lastComplete(head.manifest), after, epoch);
+    const points = await this.#completePoints(head.manifest);
+    await this.#applyNewest(points.length > 0 ? points : [entryNamed(head.manifest)], after, epoch);
   }
 
   /** Applies the final point of a switchover, unless that or a later one of the fenced primary is applied. */
@@ -79,8 +113,9 @@ export class Follower {
       if (applying !== undefined) await this.#apply(entryNamed(applying.manifest), applying.after, applying.epoch);
       const { position } = this.#site.record;
       if (position === undefined || position.epoch !== epoch) return;
-      const last = await this.#lastComplete(position.manifest.name);
-      if (last.name !== position.manifest.name) await this.#apply(last, position.manifest, epoch);
+      const points = await this.#completePoints(position.manifest.name);
+      const later = points.filter(({ name }) => name !== position.manifest.name);
+      await this.#applyNewest(later, position.manifest, epoch);
     } catch (thrown) {
       const { applying, position } = this.#site.record;
       const { chain } = entryNamed(applying?.manifest ?? position?.manifest.name ?? "");
@@ -102,9 +137,27 @@ export class Follower {
     return { manifest: entry.name };
   }
 
-  async #lastComplete(from: string): Promise<ManifestEntry> {
+  async #completePoints(from: string): Promise<ManifestEntry[]> {
     const entries = await listSegmentFrom(this.#options.repository.store, entryNamed(from));
-    return entries.findLast(({ isComplete }) => isComplete) ?? entryNamed(from);
+    return entries.filter(({ isComplete }) => isComplete);
+  }
+
+  /** Applies the last of a segment's points. If an object is damaged or missing, it bisects for the last whole one. */
+  async #applyNewest(points: readonly ManifestEntry[], from: ObjectRef | undefined, epoch: number): Promise<void> {
+    let [left, target, after] = [points, points.at(-1), from];
+    let failure: RheaError | undefined;
+    for (; target !== undefined; target = left[left.length >> 1]) {
+      const { applying } = this.#site.record;
+      try {
+        await this.#apply(target, after, epoch);
+        [left, after] = [left.slice(left.indexOf(target) + 1), this.#site.record.position?.manifest];
+      } catch (thrown) {
+        failure = RheaError.from(thrown);
+        if (failure.code !== "CORRUPTION" || this.#site.record.applying !== applying) throw thrown;
+        left = left.slice(0, left.indexOf(target));
+      }
+    }
+    if (failure !== undefined) throw failure;
   }
 
   async #apply(target: ManifestEntry, after: ObjectRef | undefined, epoch: number): Promise<void> {

@@ -30,6 +30,8 @@ interface Dependencies extends Pick<AgentOptions, "repository" | "env" | "signal
   readonly site: LocalSite;
   readonly archiver: BackupAgent;
   readonly reader: SiteReader;
+  /** Ends the waits before the commit point. */
+  readonly stopping: AbortSignal;
 }
 
 export function isCaughtUp({ position }: SiteRecord, newest: ManifestEntry): boolean {
@@ -60,7 +62,7 @@ export async function handOver(dependencies: Dependencies, successorId: number):
   const endMs = env.clock.monotonicMs() + HANDOVER_LIMIT_MS;
   const late = (what: string) => refusal("DEADLINE_EXCEEDED", `${what} within ${HANDOVER_LIMIT_MS / 1000} s`);
   const inTime = <T>(work: Promise<T>, what: string): Promise<T> =>
-    within(env.scheduler, endMs - env.clock.monotonicMs(), work, () => late(what));
+    within(env.scheduler, endMs - env.clock.monotonicMs(), work, () => late(what), dependencies.stopping);
 
   await site.setMode(FenceMode.FENCE_CLOSED);
   const [final, locks] = await inTime(

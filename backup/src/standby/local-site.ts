@@ -6,7 +6,16 @@
  */
 import type { CallOptions, RheaClient } from "@rhea/client";
 import { RheaError, type Clock, type ErrorCode } from "@rhea/common";
-import { FenceMode, STANDBY_GATE, standbyCallsOf, type StandbyCalls } from "@rhea/proto";
+import {
+  DRILL_LEVEL,
+  DRILL_MARK,
+  FenceMode,
+  PrimaryCheck,
+  STANDBY_GATE,
+  standbyCallsOf,
+  type ClusterInfoResponse,
+  type StandbyCalls,
+} from "@rhea/proto";
 import { entryNamed } from "../repository/names.js";
 import type { Repository } from "../repository/restore-point.js";
 import { decodeSite, encodeSite, putSiteObject, type ArchiveHead, type SiteRecord } from "../repository/sites.js";
@@ -19,6 +28,12 @@ export function refusal(code: ErrorCode, summary: string): RheaError {
   return new RheaError(code, summary, { details: { summary } });
 }
 
+/** What keeps clients out: a fence or a standby's gate, stores that await the primary check, or a restore. */
+export type Closure = "fence" | "check" | "restore" | "unknown";
+
+export const isBeingRestored = ({ restore }: ClusterInfoResponse): boolean =>
+  restore !== null && !["", STANDBY_GATE].includes(restore.backup);
+
 export class LocalSite {
   readonly client: RheaClient;
   readonly calls: StandbyCalls;
@@ -28,6 +43,8 @@ export class LocalSite {
   mode: FenceMode | undefined;
   /** Undefined for a cluster that has never had or been a standby. */
   stored: SiteRecord | undefined;
+  /** As of the last `observe` or `setMode`. */
+  closure: Closure | undefined = "unknown";
   readonly #clock: Clock;
 
   constructor(client: RheaClient, clock: Clock, call: CallOptions) {
@@ -51,6 +68,23 @@ export class LocalSite {
     if (fence?.generation !== this.generation) this.mode = undefined;
     this.stored = fence?.record ? decodeSite(fence.record) : undefined;
     this.generation = fence?.generation ?? 0;
+  }
+
+  async observe(): Promise<void> {
+    const [[fence], info] = await Promise.all([
+      this.calls.fences(FIRST_REGION, this.call),
+      this.client.admin.clusterInfo(this.call),
+    ]);
+    if (isBeingRestored(info)) this.closure = "restore";
+    else if (info.primaryCheck === PrimaryCheck.CHECK_PENDING) this.closure = "check";
+    else this.closure = info.restore === null && fence?.mode === FenceMode.FENCE_OPEN ? undefined : "fence";
+  }
+
+  /** Lets stores serve that have started closed. With `hasStandby`, they start closed again. */
+  async confirmPrimary(hasStandby: boolean): Promise<void> {
+    const { featureLevel, primaryCheck } = await this.client.admin.clusterInfo(this.call);
+    const wanted = hasStandby ? PrimaryCheck.CHECK_PASSED : PrimaryCheck.CHECK_NOT_NEEDED;
+    if (featureLevel >= DRILL_LEVEL && primaryCheck !== wanted) await this.calls.confirmPrimary(hasStandby, this.call);
   }
 
   /** Undefined deletes the record. */
@@ -91,10 +125,11 @@ export class LocalSite {
     if (this.mode === mode) return;
     this.mode = undefined;
     await this.update({});
+    if (mode !== FenceMode.FENCE_OPEN) this.closure = "fence";
     // Each is worth having if the other fails.
     const results = await Promise.allSettled([
       this.calls.setFences(ALL_KEYS, { generation: this.generation, mode }, this.call),
-      mode === FenceMode.FENCE_OPEN ? this.setGate(mode) : this.calls.closeGate(this.generation, this.call),
+      mode === FenceMode.FENCE_OPEN ? this.setGate(mode) : this.#closeGate(),
     ]);
     for (const result of results) if (result.status === "rejected") throw result.reason;
     this.mode = mode;
@@ -102,9 +137,19 @@ export class LocalSite {
 
   /** The gate stops timestamps, and tells the operator and etcd's clients. A rebuild of PD opens it. */
   async setGate(mode: FenceMode): Promise<void> {
-    const isClosed = (await this.client.admin.clusterInfo(this.call)).restore?.backup === STANDBY_GATE;
-    if (mode !== FenceMode.FENCE_OPEN && !isClosed) await this.calls.closeGate(this.generation, this.call);
-    if (mode === FenceMode.FENCE_OPEN && isClosed) await this.calls.openGate(this.generation, this.call);
+    const { restore, restoredFrom } = await this.client.admin.clusterInfo(this.call);
+    const isClosed = restore?.backup === STANDBY_GATE;
+    if (mode !== FenceMode.FENCE_OPEN) return isClosed ? undefined : this.#closeGate();
+    const isDrill = this.record.role === "Drill";
+    if (isClosed || (isDrill && restore === null && restoredFrom !== DRILL_MARK))
+      await this.calls.openGate(this.generation, { ...this.call, isDrill });
+  }
+
+  /** A standby's data is replaced, so it gives up an unfinished restore. A former primary stays behind that gate. */
+  async #closeGate(): Promise<void> {
+    const { role } = this.record;
+    if (role === "Fenced" && isBeingRestored(await this.client.admin.clusterInfo(this.call))) return;
+    await this.calls.closeGate(this.generation, { ...this.call, force: role === "Standby" });
   }
 
   /** Forgets a standby's position if a forced recovery has changed a region, so that all rows are compared again. */

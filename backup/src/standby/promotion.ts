@@ -2,13 +2,13 @@
  * Turns a standby into the primary. Once its record says `Promoting`, the rest needs no location, and is repeatable.
  */
 import { decodeRowBlock } from "@rhea/common";
-import { FenceMode, ROW_KINDS, defaultMargins, type StoredRow } from "@rhea/proto";
+import { DRILL_LEVEL, FenceMode, ROW_KINDS, defaultMargins, needsLevel, type StoredRow } from "@rhea/proto";
 import { listHeads } from "../repository/chain.js";
 import { entryNamed, parseChain } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";
 import { findPoint } from "../repository/resolve.js";
 import type { Repository } from "../repository/restore-point.js";
-import { currentEpoch, siteOf, withEpoch, type Epoch, type Position } from "../repository/sites.js";
+import { currentEpoch, siteOf, withEpoch, type Position } from "../repository/sites.js";
 import { TIMESTAMP_MARGIN_MS, saturatingSum } from "../restore/counters.js";
 import type { Batches } from "../restore/layers.js";
 import { ALL_KEYS, engineRange } from "../restore/materialize.js";
@@ -18,14 +18,23 @@ import { mirrorRows } from "./mirror-rows.js";
 /** Merges add to a revision until the fences close, and a region gets the margins only if its revision is raised. */
 const REVISION_HEADROOM = 1_000_000;
 
+/** What a forced failover adds to the counters, instead of a restore's defaults. */
+export interface FailoverMargins {
+  readonly revisionMargin?: number | undefined;
+  readonly sequenceMargin?: number | undefined;
+}
+
 function wholePosition({ record: { position, applying } }: LocalSite): Position {
   if (position !== undefined && applying === undefined) return position;
   const why =
-    position === undefined ? "its first copy is unfinished" : "it must first finish applying a point from the location";
+    position === undefined
+      ? "its first copy is unfinished, or that after a drill"
+      : "it must first finish applying a point from the location";
   throw refusal("OPERATION_REFUSED", `the standby cannot be promoted, because ${why}`);
 }
 
-async function begin(site: LocalSite, epochs: readonly Epoch[], handedOver: readonly StoredRow[]): Promise<void> {
+/** Replaces the locks, and returns a revision above that of every row. */
+async function prepare(site: LocalSite, handedOver: readonly StoredRow[]): Promise<number> {
   const revision = wholePosition(site).highestRevision;
   const replaced = [engineRange(ROW_KINDS.locks.prefix, ALL_KEYS)];
   async function* rowsOf(kind: string): Batches<StoredRow> {
@@ -35,14 +44,13 @@ async function begin(site: LocalSite, epochs: readonly Epoch[], handedOver: read
     await mirrorRows(site, { kind, rows: rowsOf(kind), replaced, revision, nowMs: () => 0 });
   const fences = await site.calls.fences(ALL_KEYS, site.call);
   const highest = fences.reduce((max, fence) => Math.max(max, fence.revision), revision);
-  const promotedRevision = highest + REVISION_HEADROOM + (epochs.at(-1)?.margins?.revision ?? 0);
-  await site.update({ role: "Promoting", epochs, promotedRevision });
+  return highest + REVISION_HEADROOM;
 }
 
 /** For the successor in a switchover. It takes over the locks that were held, and deletes expired keys. */
 export async function beginTakeover(site: LocalSite, repository: Repository, locksObject: string): Promise<void> {
   const rows = [...decodeRowBlock(await readObject(repository, locksObject))].filter((row) => row.kind === "put");
-  await begin(site, site.record.epochs, rows);
+  await site.update({ role: "Promoting", promotedRevision: await prepare(site, rows) });
 }
 
 /** A cluster that was restored from the primary has newer data, and no failover would fence it. */
@@ -59,16 +67,29 @@ export async function refuseIfRestored(site: LocalSite, repository: Repository):
 }
 
 /** Starts a new epoch from the standby's position. The margins stand for the numbers that lost writes may have used. */
-export async function beginFailover(site: LocalSite, nowMs: number): Promise<void> {
+export async function beginFailover(
+  site: LocalSite,
+  { store: { location } }: Repository,
+  nowMs: number,
+  given: FailoverMargins,
+): Promise<void> {
   const position = wholePosition(site);
-  let { revision, sequence } = defaultMargins(nowMs - position.earliestMs);
+  const defaults = defaultMargins(nowMs - position.earliestMs);
+  let { revisionMargin: revision = defaults.revision, sequenceMargin: sequence = defaults.sequence } = given;
   for (const { margins } of site.record.epochs.filter(({ epoch }) => epoch > position.epoch)) {
     revision += margins?.revision ?? 0;
     sequence += margins?.sequence ?? 0;
   }
   const { clusterId } = site.record;
   const epoch = { clusterId, sinceMs: nowMs, manifest: position.manifest.name, margins: { revision, sequence } };
-  await begin(site, withEpoch(site.record, epoch), []);
+  const epochs = withEpoch(site.record, location === site.record.location ? epoch : { ...epoch, location });
+  await site.update({
+    role: "Promoting",
+    epochs,
+    location,
+    isUnannounced: true,
+    promotedRevision: (await prepare(site, [])) + revision,
+  });
 }
 
 export async function finishPromotion(site: LocalSite): Promise<void> {
@@ -89,5 +110,29 @@ export async function finishPromotion(site: LocalSite): Promise<void> {
     handover?.timestampsEndMs ?? Math.ceil(Math.max(sinceMs, timestampMs)) + marginMs,
     call,
   );
+  await site.confirmPrimary(true);
   await site.update({ role: "Primary", position: undefined, promotedRevision: undefined, divergedPoint: undefined });
+}
+
+/** A drill begins no epoch. Its position only says where its data came from. */
+export async function beginDrill(site: LocalSite): Promise<void> {
+  const { featureLevel } = await site.client.admin.clusterInfo(site.call);
+  if (featureLevel < DRILL_LEVEL)
+    throw refusal("VERSION_UNSUPPORTED", needsLevel("a drill", DRILL_LEVEL, featureLevel));
+  await site.update({ role: "Drill", promotedRevision: await prepare(site, []) });
+}
+
+/** Keyspaces are compacted as in a failover. Native counters get no margin, because that would outlast the drill. */
+export async function openForDrill(site: LocalSite): Promise<void> {
+  const { client, call, record } = site;
+  if (record.promotedRevision !== undefined) {
+    const { sequenceFloor, timestampMs } = wholePosition(site);
+    await site.setMode(FenceMode.FENCE_CLOSED);
+    const keyspaceMargin = defaultMargins(0).revision;
+    await client.raiseCounters({ ...call, revision: record.promotedRevision, sequenceFloor, keyspaceMargin });
+    await client.admin.raiseTimestamps(timestampMs + TIMESTAMP_MARGIN_MS, call);
+    await site.update({ promotedRevision: undefined });
+  }
+  await site.confirmPrimary(true);
+  await site.setMode(FenceMode.FENCE_OPEN);
 }

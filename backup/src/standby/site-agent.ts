@@ -4,6 +4,7 @@
  */
 import type { RheaClient } from "@rhea/client";
 import { RheaError, type Clock } from "@rhea/common";
+import { LAST_POINT_WAIT_MS } from "@rhea/proto";
 import type { AgentOptions } from "../agent/agent.js";
 import { cancellable, pause } from "../agent/cancellation.js";
 import type { BackupStatus } from "../agent/status.js";
@@ -13,16 +14,17 @@ import { listHeads } from "../repository/chain.js";
 import { parseChain } from "../repository/names.js";
 import { SiteReader, bestInformed, currentEpoch, siteOf, type SiteRecord } from "../repository/sites.js";
 import { Archiver } from "./archiver.js";
+import { isCopiedIn } from "./foreign-epochs.js";
 import { HANDOVER_POLL_MS } from "./handover.js";
 import { join } from "./join.js";
 import { LocalSite, refusal } from "./local-site.js";
-import { Roles, fromLocation, readable, type RoleOptions, type Sites } from "./roles.js";
-import { NO_SUCCESSOR, describeSite, type StandbyStatus } from "./status.js";
+import { fromLocation, readable, type RoleOptions, type Sites } from "./role-options.js";
+import { MAX_POLL_MS, Roles } from "./roles.js";
+import { NO_SUCCESSOR, UNCHECKED, describeSite, type StandbyStatus } from "./status.js";
 
 /** A cluster without a standby looks for one this seldom. */
 const INTERVALS_PER_SEARCH = 12;
 const CALL_TIMEOUT_MS = 15_000;
-const MAX_POLL_MS = 2_500;
 /** Backups must not depend on the first region, which has the record. */
 const RECORD_WAIT_MS = 3_000;
 const UNNOTICED = "the primary has not noticed this standby yet, which takes a minute from release 0.3.0 on";
@@ -41,6 +43,7 @@ export class SiteAgent {
   #local: { readonly site: LocalSite; readonly roles: Roles } | undefined;
   #sites: readonly SiteRecord[] = [];
   #isLoaded = false;
+  #lastStep: Promise<unknown> | undefined;
 
   constructor(options: SiteAgentOptions) {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
@@ -81,7 +84,7 @@ export class SiteAgent {
     });
     let logged: string | undefined;
     while (!signal.aborted) {
-      await this.#failures.attempt("replication", () => this.#step());
+      await (this.#lastStep = this.#failures.attempt("replication", () => this.#step()));
       const { reason, message, ...fields } = this.#standbyStatus() ?? {};
       if (message !== undefined && message !== logged && reason !== "Failed")
         env.logger.log("info", (logged = message), fields);
@@ -96,9 +99,17 @@ export class SiteAgent {
     await this.#archiver.ended();
   }
 
-  /** See `BackupAgent.writeLastPoint`. */
+  /** See `BackupAgent.writeLastPoint`. It also cancels or finishes a change of roles, so that one cluster is open. */
   async writeLastPoint(): Promise<void> {
-    await this.#archiver.agent?.writeLastPoint();
+    const { env, signal } = this.#options;
+    const { role } = this.#standbyStatus() ?? {};
+    this.#local?.roles.stop();
+    const isChanging =
+      role === "Demoting" || role === "Promoting" || (role === "Primary" && this.#local?.site.closure === "fence");
+    await Promise.all([
+      isChanging && Promise.race([this.#lastStep, pause(env.scheduler, LAST_POINT_WAIT_MS, signal)]),
+      this.#archiver.agent?.writeLastPoint(),
+    ]);
   }
 
   get #isInvolved(): boolean {
@@ -115,15 +126,17 @@ export class SiteAgent {
     if (!this.#isInvolved) return undefined;
     const record = this.#local?.site.stored;
     let status: StandbyStatus = { reason: "Starting", message: "checking the cluster and the location" };
+    const [closure, progress] = [this.#local?.site.closure, this.#local?.roles.progress];
     if (record !== undefined)
       status = {
-        ...describeSite(record, this.#options.failoverFromEpoch),
-        ...(record.role === "Primary" && this.#local?.roles.progress),
+        ...describeSite(record, closure, this.#options.failoverFromEpoch),
+        ...(record.role === "Primary" && (closure === undefined || progress?.role === "Demoting") && progress),
       };
     else if (this.#isLoaded && this.#archiver.agent !== undefined)
       status = { role: "Primary", reason: "WaitingForStandby", message: NO_SUCCESSOR };
     const failure = this.#failures.summary;
-    return failure === "" ? status : { ...status, reason: "Failed", message: failure };
+    const consequence = record?.role === "Primary" && closure === "check" ? `; the cluster is ${UNCHECKED}` : "";
+    return failure === "" ? status : { ...status, reason: "Failed", message: failure + consequence };
   }
 
   async #step(): Promise<void> {
@@ -136,10 +149,18 @@ export class SiteAgent {
       if (!(sites instanceof RheaError)) this.#sites = sites;
       if (failure !== undefined) {
         await this.#closeIfSuperseded(site, readable(sites));
+        await this.#confirmIfPrimary(site, sites);
         throw failure;
       }
-      if (site.stored === undefined) await this.#enter(site, sites);
-      if (site.stored !== undefined) await roles.step(sites);
+      // Fences must be set even while PD is down, so they do not wait for this. The next step tries again.
+      const confirming = this.#confirmIfPrimary(site, sites).catch(() => undefined);
+      try {
+        if (site.stored === undefined) await this.#enter(site, sites);
+        if (site.stored !== undefined) await roles.step(sites);
+      } finally {
+        if (site.stored?.role === "Primary" || site.stored?.role === "Drill")
+          await confirming.then(() => site.observe());
+      }
     } catch (thrown) {
       // Otherwise archiving reports the same outage.
       if (this.#isInvolved) throw thrown;
@@ -158,12 +179,24 @@ export class SiteAgent {
     if (site.stored === undefined && this.#options.isStandby !== true) this.#archiver.start();
   }
 
+  /** Opens stores that have started closed, unless the location has, or may have, a later epoch. */
+  async #confirmIfPrimary(site: LocalSite, sites: Sites): Promise<void> {
+    if (sites instanceof RheaError) return;
+    const unreadable = [...this.#reader.unreadable.keys()];
+    const { clusterId } = site.stored ?? (await site.client.admin.clusterInfo(site.call));
+    const own = site.stored ?? siteOf(sites, clusterId) ?? sites.find(({ groupId }) => groupId === clusterId);
+    if (unreadable.some((id) => id !== clusterId)) return;
+    if (own !== undefined && currentEpoch(bestInformed(own, sites)).clusterId !== clusterId) return;
+    await site.confirmPrimary(sites.some((each) => each.groupId === own?.groupId && each.clusterId !== clusterId));
+  }
+
   /** Without its first region a cluster cannot be fenced, but PD's gate still keeps clients from the others. */
   async #closeIfSuperseded(site: LocalSite, sites: readonly SiteRecord[]): Promise<void> {
     if (sites.length === 0) return;
     const { clusterId } = await site.client.admin.clusterInfo(site.call);
     const own = site.stored ?? siteOf(sites, clusterId);
-    if (own !== undefined && currentEpoch(bestInformed(own, sites)).clusterId !== clusterId)
+    const credible = sites.filter((each) => !isCopiedIn(each, sites, this.#options.repository.store.location));
+    if (own !== undefined && own.role !== "Drill" && currentEpoch(bestInformed(own, credible)).clusterId !== clusterId)
       await site.calls.closeGate(site.generation, site.call);
   }
 
@@ -200,5 +233,7 @@ export class SiteAgent {
 export async function readStandbyStatus(client: RheaClient, clock: Clock): Promise<StandbyStatus | undefined> {
   const site = new LocalSite(client, clock, {});
   await site.load();
-  return site.stored && describeSite(site.stored);
+  if (site.stored === undefined) return undefined;
+  await site.observe();
+  return describeSite(site.stored, site.closure);
 }

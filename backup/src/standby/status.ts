@@ -1,6 +1,7 @@
 /** Describes a site for `/status` and `rheactl standby`. Pure. */
 import { entryNamed, pointId, rfc3339 } from "../repository/names.js";
 import { currentEpoch, type SiteRecord } from "../repository/sites.js";
+import type { Closure } from "./local-site.js";
 
 export interface StandbyStatus {
   /** Absent while the cluster has neither become a standby nor found one. */
@@ -16,6 +17,7 @@ export interface StandbyStatus {
     | "WaitingForPrimary"
     | "SwitchingOver"
     | "Superseded"
+    | "Drill"
     | "Failed";
   /** It is served without authentication, so it must not name keys, keyspaces, buckets or roles. */
   readonly message: string;
@@ -30,9 +32,29 @@ export interface StandbyStatus {
 
 export const NO_SUCCESSOR = "still serving, because no standby asks to be the primary: turn off --standby on one";
 
-function explain(record: SiteRecord, failoverFromEpoch: number | undefined): [StandbyStatus["reason"], string] {
+export const UNCHECKED =
+  "closed since its start, until the backup agent has read in the location that no failover has replaced it. If that is impossible and you are sure, run rheactl standby --force-open";
+
+const CLOSED: Readonly<Record<Closure, [StandbyStatus["reason"], string]>> = {
+  fence: ["SwitchingOver", "closed for a change of roles, which only the backup agent can finish or cancel"],
+  unknown: ["Starting", "checking the cluster and the location"],
+  check: ["Starting", UNCHECKED],
+  restore: ["Starting", "closed until a restore has finished: run it again, or rheactl restore --abort"],
+};
+
+function explain(
+  record: SiteRecord,
+  closure: Closure | undefined,
+  failoverFromEpoch: number | undefined,
+): [StandbyStatus["reason"], string] {
   const { role, wantsPrimary, position } = record;
   const { epoch, clusterId } = currentEpoch(record);
+  if (role === "Primary" && closure !== undefined) return CLOSED[closure];
+  if (role === "Drill") {
+    if (closure !== undefined) return ["Starting", "closed until the backup agent has opened it for the drill"];
+    const advice = "to discard the drill's writes and follow again, turn off --drill";
+    return ["Drill", `open for a drill, so cluster ${clusterId} has no standby here: ${advice}`];
+  }
   if (role === "Primary")
     return wantsPrimary ? ["Serving", `the primary of epoch ${epoch}`] : ["WaitingForStandby", NO_SUCCESSOR];
   if (role === "Fenced" && !wantsPrimary)
@@ -55,11 +77,15 @@ function explain(record: SiteRecord, failoverFromEpoch: number | undefined): [St
   return ["Following", `following cluster ${clusterId}`];
 }
 
-export function describeSite(record: SiteRecord, failoverFromEpoch?: number): StandbyStatus {
+export function describeSite(
+  record: SiteRecord,
+  closure: Closure | undefined,
+  failoverFromEpoch?: number,
+): StandbyStatus {
   const { role, position, divergedPoint } = record;
   const { epoch, clusterId, manifest } = currentEpoch(record);
   const applied = role === "Fenced" ? undefined : position && entryNamed(position.manifest.name);
-  const [reason, message] = explain(record, failoverFromEpoch);
+  const [reason, message] = explain(record, closure, failoverFromEpoch);
   return {
     role,
     epoch,

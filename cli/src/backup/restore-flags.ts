@@ -33,6 +33,17 @@ export interface RestoreFlags extends RepositoryFlags {
 /** Leaves room for several restores below 2^52, the highest revision. */
 const MAX_MARGIN = 1e15;
 
+export function marginsOf(
+  flags: Pick<RestoreFlags, "revisionMargin" | "sequenceMargin">,
+): Pick<RestoreRequest, "revisionMargin" | "sequenceMargin"> {
+  const margin = (text: string | undefined, flag: string): number | undefined =>
+    text === undefined ? undefined : numberWithin(text, flag, 0, MAX_MARGIN);
+  return {
+    revisionMargin: margin(flags.revisionMargin, "--revision-margin"),
+    sequenceMargin: margin(flags.sequenceMargin, "--sequence-margin"),
+  };
+}
+
 function refuse(message: string): never {
   throw new RheaError("INVALID_ARGUMENT", message);
 }
@@ -62,14 +73,11 @@ export function bootstrapOf(flags: RestoreFlags): Omit<BootstrapRequest, "select
 
 /** Leaves out `--at`, which is checked against the repository. Throws INVALID_ARGUMENT. */
 export function requestOf(flags: RestoreFlags): RestoreRequest {
-  const margin = (text: string | undefined, flag: string): number | undefined =>
-    text === undefined ? undefined : numberWithin(text, flag, 0, MAX_MARGIN);
   return {
     selector: { id: flags.id, clusterId: optionalNumber(flags.sourceCluster, "--source-cluster") },
     scope: scopeOf(flags),
     onConflict: flags.replace === true ? "replace" : flags.ifAbsent === true ? "if-absent" : "refuse",
     allowAuthOff: flags.allowAuthOff,
-    revisionMargin: margin(flags.revisionMargin, "--revision-margin"),
-    sequenceMargin: margin(flags.sequenceMargin, "--sequence-margin"),
+    ...marginsOf(flags),
   };
 }

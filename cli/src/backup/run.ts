@@ -16,6 +16,7 @@ import { durationMs } from "../commands/duration.js";
 import { progressBar, startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { clusterNameOf, openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
+import { marginsOf } from "./restore-flags.js";
 import { writeResultFile } from "./result-file.js";
 import { RUNTIME, openSource } from "./run-source.js";
 
@@ -38,6 +39,9 @@ interface RunFlags extends RepositoryFlags {
   readonly fullVerifyInterval?: string;
   readonly statusListen?: string;
   readonly standby?: boolean;
+  readonly drill?: boolean;
+  readonly revisionMargin?: string;
+  readonly sequenceMargin?: string;
   readonly sourceCluster?: string;
   readonly failoverFromEpoch?: string;
   readonly scratchDir?: string;
@@ -95,6 +99,9 @@ async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> 
     "full-verify-interval": flags.fullVerifyInterval,
     "status-listen": flags.statusListen,
     standby: flags.standby,
+    drill: flags.drill,
+    "revision-margin": flags.revisionMargin,
+    "sequence-margin": flags.sequenceMargin,
     "source-cluster": flags.sourceCluster,
     "failover-from-epoch": flags.failoverFromEpoch,
     "scratch-dir": flags.scratchDir,
@@ -117,12 +124,19 @@ async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> 
 function standbySettings(context: CommandContext, flags: RunFlags) {
   const failoverFromEpoch = optionalNumber(flags.failoverFromEpoch, "--failover-from-epoch");
   if (failoverFromEpoch === 0) throw new RheaError("INVALID_ARGUMENT", "--failover-from-epoch: epochs count from 1");
-  if (failoverFromEpoch !== undefined && flags.standby === true)
-    throw new RheaError("INVALID_ARGUMENT", "--failover-from-epoch makes the cluster the primary: leave out --standby");
+  const isStandby = flags.drill ?? flags.standby;
+  if (failoverFromEpoch !== undefined && isStandby === true) {
+    const flag = flags.drill === true ? "--drill" : "--standby";
+    throw new RheaError("INVALID_ARGUMENT", `--failover-from-epoch makes the cluster the primary: leave out ${flag}`);
+  }
+  if (failoverFromEpoch === undefined && (flags.revisionMargin ?? flags.sequenceMargin) !== undefined)
+    throw new RheaError("INVALID_ARGUMENT", "--revision-margin and --sequence-margin need --failover-from-epoch");
   // Rows outlive several collections while they are written, so V8 would let the young generation grow to 128 MiB.
-  if (flags.standby === true) setFlagsFromString("--semi-space-growth-factor=1");
+  if (isStandby === true) setFlagsFromString("--semi-space-growth-factor=1");
   return {
-    isStandby: flags.standby,
+    isStandby,
+    isDrill: flags.drill,
+    ...marginsOf(flags),
     sourceClusterId: optionalNumber(flags.sourceCluster, "--source-cluster"),
     failoverFromEpoch,
     scratch: scratchFiles(resolve(context.cli.cwd, flags.scratchDir ?? tmpdir())),
@@ -169,7 +183,7 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
     const server = statusListen === undefined ? undefined : await serveStatus(context, statusListen, agent);
     logger.log(
       "info",
-      `${flags.standby === true ? "standing by at" : "archiving to"} ${options.repository.store.location}`,
+      `${settings.isStandby === true ? "standing by at" : "archiving to"} ${options.repository.store.location}`,
       {
         interval,
         schedule,

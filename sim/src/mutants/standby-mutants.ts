@@ -10,7 +10,8 @@ export const STANDBY_MUTANTS: readonly TestedMutant[] = [
     name: "earlyPromotion",
     file: "backup/src/standby/roles.ts",
     find: "if (this.isUrgent) await this.#publish(sites, true);",
-    replace: "if (this.isUrgent) await beginFailover(this.#site, Math.floor(this.#options.env.clock.wallMs()));",
+    replace:
+      "if (this.isUrgent) await beginFailover(this.#site, this.#options.repository, Math.floor(this.#options.env.clock.wallMs()), {});",
     breaks: "a standby promotes itself once both sites ask for a switchover, before the primary has handed over",
     test: SWITCHOVERS,
   },

@@ -1,4 +1,5 @@
 /** What an administrator does to the two manifests, under faults, and what must then hold. */
+import { PrimaryCheck } from "@rhea/proto";
 import { findDifference, readPoint, readSite } from "./contents.js";
 import { runFaults } from "./faults.js";
 import { Timeline, fail, type SiteClients } from "./site-clients.js";
@@ -9,7 +10,7 @@ const FAULTS_MS = 3_000;
 /** A `failureRatio` at which no request reaches the bucket. */
 const CUT_OFF = 2;
 
-async function reach(sites: Sites | readonly [Site], site: Site, role: string, reason: string): Promise<void> {
+export async function reach(sites: Sites | readonly [Site], site: Site, role: string, reason: string): Promise<void> {
   const isDone = (): boolean => site.agents.status?.role === role && site.agents.status.reason === reason;
   await runFaults(sites, FAULTS_MS, isDone);
   if (!isDone()) await untilStatus(site, role, reason);
@@ -61,12 +62,18 @@ export async function switchOver(sites: Sites, isReverted: boolean): Promise<voi
 }
 
 /** Returns the function that brings the site back. */
-function loseSite(site: Site): () => void {
+function loseSite(site: Site, timeline: Timeline): () => void {
   const { agents, random, count } = site;
   const how = random.pick(["primaryDown", "primaryCutOff", "primaryAlive"] as const);
   count(how);
   site.logger.log("info", how);
-  if (how === "primaryAlive") return () => undefined;
+  if (how === "primaryAlive") {
+    agents.aim(0);
+    site.heal();
+    return () => undefined;
+  }
+  agents.aim(random.between(1, 3));
+  timeline.mayOverlap = true;
   if (how === "primaryCutOff") {
     agents.failureRatio += CUT_OFF;
     return () => (agents.failureRatio -= CUT_OFF);
@@ -75,26 +82,39 @@ function loseSite(site: Site): () => void {
   agents.stop();
   for (const each of processes) each.crash();
   return () => {
+    timeline.hasReturned = true;
     for (const each of processes) each.start();
-    agents.restart();
+    site.later(0, 2_000, () => agents.restart());
   };
 }
 
-/** Forces a failover to the second site, which must be following. The first ends up fenced. */
+/** Forces a failover to the second site, which must be following or in a drill. The first ends up fenced. */
 export async function failOver(sites: Sites, clients: SiteClients): Promise<void> {
   const [from, to] = sites;
   const { random, repository, violations, count } = from;
-  await untilStatus(to, "Standby", "Following");
+  if (to.agents.flags.isDrill !== true) await untilStatus(to, "Standby", "Following");
+  await from.until("the primary did not notice its standby", () =>
+    from.stores().every(({ engine }) => engine?.restoreGate.primaryCheck === PrimaryCheck.CHECK_PASSED)
+      ? ""
+      : "a store does not know",
+  );
   const epoch = to.agents.status?.epoch;
   const diverged = clients.timelineOf(from);
-  const bringBack = loseSite(from);
+  const bringBack = loseSite(from, diverged);
   // Its keys must stay as they are until they have been compared with the point.
   clients.stopWriters(to);
   await runFaults([to], random.between(50, 600));
   diverged.isSuperseded = true;
-  clients.setTimeline(to, new Timeline());
-  for (const { agents } of sites) agents.aim(random.between(1, 3));
+  to.agents.aim(random.between(1, 3));
   edit(to, false, epoch);
+  // Until then, a drill may still be open.
+  if (clients.timelineOf(to).isDrill)
+    await to.until("the drill did not end", () =>
+      ["Promoting", "Primary"].includes(to.agents.status?.role ?? "")
+        ? ""
+        : JSON.stringify(to.agents.status ?? "no status"),
+    );
+  clients.setTimeline(to, new Timeline());
   await reach([to], to, "Primary", "Serving");
   const promotedFrom = to.agents.status?.promotedFromPoint ?? "none";
   const served = await readSite(to);

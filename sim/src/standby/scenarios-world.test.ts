@@ -1,6 +1,13 @@
 /** Single cases on two simulated clusters, without random faults. */
 import assert from "node:assert/strict";
-import { backupOnce, cutSource, decideBootstrap, memoryObjectStore, type ObjectStore } from "@rhea/backup";
+import {
+  backupOnce,
+  cutSource,
+  decideBootstrap,
+  memoryObjectStore,
+  readStandbyStatus,
+  type ObjectStore,
+} from "@rhea/backup";
 import { createClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { FEATURE_LEVEL, standbyCallsOf } from "@rhea/proto";
@@ -10,11 +17,13 @@ import { finishCall, waitFor } from "../merges/merge-context.js";
 import { createSimContext } from "../world/context.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { readPoint } from "./contents.js";
+import { copyObjects, namesIn, useBucket, useCopy } from "./drills.js";
 import { Fences } from "./fences.js";
 import { KEYSPACE, startSites, type Site } from "./sites.js";
 
 const LIMIT_MS = 45_000;
 const FAILOVER = { isStandby: false, failoverFromEpoch: 1 };
+const DRILL = { isStandby: true, isDrill: true };
 const FIRST_REGION = { start: "", end: "\0" };
 
 async function wait(site: Site, condition: () => boolean): Promise<void> {
@@ -26,13 +35,15 @@ const pass = ({ queue }: Site, ms: number) => queue.runUntil(queue.nowMs + ms);
 const reports = (site: Site, reason: string) => wait(site, () => site.agents.status?.reason === reason);
 const says = (site: Site, message: RegExp) => wait(site, () => message.test(site.agents.status?.message ?? ""));
 const get = async (site: Site, key: string) => (await run(site, site.client.get(key)))?.toString();
+const serves = (site: Site) =>
+  run(
+    site,
+    site.client.put("k03", "x", { timeoutMs: 2_000 }).then(
+      () => true,
+      () => false,
+    ),
+  );
 const agentClient = (site: Site) => createClient({ pd: site.pd, forRestore: true }, processEnvironment(site, "test"));
-
-async function namesIn(store: ObjectStore, prefix: string): Promise<string[]> {
-  const names: string[] = [];
-  for await (const { name } of store.list(prefix)) names.push(name);
-  return names;
-}
 
 /** Changes the bucket as this site's next agent sees it. */
 function interceptBucket({ agents, repository }: Site, methods: Partial<ObjectStore>): void {
@@ -76,8 +87,211 @@ function destroy({ agents, stores, members }: Site): void {
   for (const each of [...stores(), ...members]) each.kill();
 }
 
+function restart({ stores, members }: Site): void {
+  for (const each of [...stores(), ...members]) each.crash();
+  for (const each of [...stores(), ...members]) each.start();
+}
+
+describe("a simulated primary with a standby", function () {
+  this.timeout(CAMPAIGN_TIMEOUT_MS);
+
+  it("starts closed until it has read the bucket, or is forced open", async () => {
+    const { a, follow } = await start();
+    await follow();
+    a.agents.failureRatio = 2;
+    restart(a);
+    await says(a, /closed since its start.*--force-open/);
+    assert.equal(await serves(a), false);
+    await assert.rejects(run(a, a.client.getTimestamp({ timeoutMs: 300 })), /has a standby, and is closed/);
+    await run(a, standbyCallsOf(agentClient(a)).confirmPrimary(false, {}));
+    assert.equal(await serves(a), true);
+  });
+
+  it("needs no agent for a rolling restart, nor for any start once the standby is retired", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    a.agents.stop();
+    for (const each of [...a.members, ...a.stores()]) {
+      each.crash();
+      each.start();
+      await pass(a, 2_500);
+    }
+    assert.equal(await serves(a), true);
+    destroy(b);
+    for (const name of await namesIn(store, "sites/2/")) await store.delete(name);
+    a.agents.restart();
+    await pass(a, 2_000);
+    a.agents.stop();
+    restart(a);
+    await pass(a, 3_000);
+    assert.equal(await serves(a), true);
+  });
+
+  it("opens again if its agent is stopped in a switchover, and says that it is closed if that is killed", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    b.agents.restart({ isStandby: false });
+    a.agents.restart({ isStandby: true });
+    const untilClosed = async () => {
+      for (let ms = 0; a.agents.status?.role !== "Demoting"; ms++) {
+        assert.ok(ms < 5_000, JSON.stringify(a.agents.status));
+        await pass(a, 1);
+      }
+      b.agents.stop();
+      await pass(a, 500);
+    };
+    await untilClosed();
+    a.agents.stop();
+    const status = await run(a, readStandbyStatus(agentClient(a), processEnvironment(a, "status").clock));
+    assert.match(status?.message ?? "", /^closed/);
+    for (const { agents } of [a, b]) agents.restart();
+    await untilClosed();
+    await run(a, a.agents.shutDown());
+    assert.equal(await serves(a), true);
+  });
+
+  it("follows after a failover although its restore is unfinished, and archives none of that", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    await run(a, a.admin.beginRestore("point"));
+    b.agents.restart(FAILOVER);
+    await reports(a, "Superseded");
+    a.agents.restart({ isStandby: true });
+    await reports(a, "Following");
+    assert.equal(a.agents.status?.divergedPoint, undefined);
+  });
+
+  it("refuses to be drilled, even if its standby asks to take over", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    b.agents.restart({ isStandby: false });
+    a.agents.restart(DRILL);
+    await says(a, /--drill is for a standby/);
+    await pass(a, 3_000);
+    assert.equal(await serves(a), true);
+  });
+
+  it("is not fenced by a failover in a copy of the bucket, unless that is repeated here", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    await useCopy(b, store.location);
+    b.agents.restart(FAILOVER);
+    await reports(b, "Serving");
+    useBucket(b);
+    b.agents.restart();
+    await says(b, /epoch 2 began in another location/);
+    await pass(a, 1_000);
+    assert.deepEqual([await serves(a), await namesIn(store, "heads/2-")], [true, []]);
+    b.agents.restart({ isStandby: false, failoverFromEpoch: 2 });
+    await reports(a, "Superseded");
+  });
+
+  it("is not fenced if that copy is synced back", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    const copy = await useCopy(b);
+    b.agents.restart();
+    await pass(b, 1_000);
+    b.agents.restart(FAILOVER);
+    await reports(b, "Serving");
+    await copyObjects(copy, store);
+    await says(a, /cluster 2 has failed over in another location/);
+    assert.equal(await serves(a), true);
+  });
+
+  it("is not fenced by a failover without the bucket that is reverted @long", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    b.agents.failureRatio = 2;
+    b.agents.restart(FAILOVER);
+    await wait(b, () => b.agents.status?.role === "Primary");
+    await run(b, b.client.put("k01", "drill"));
+    b.agents.restart({ isStandby: true });
+    b.agents.failureRatio = 0;
+    await reports(b, "Following");
+    assert.equal(a.agents.status?.epoch, 1);
+    await switchOver(a, b);
+    assert.equal(await get(b, "k01"), "first");
+  });
+});
+
 describe("a simulated standby", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
+
+  it("is never backed up in a drill, nor promoted with its writes", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    b.agents.restart(DRILL);
+    await reports(b, "Drill");
+    const published = await namesIn(store, "sites/");
+    await run(b, b.client.put("k01", "drill"));
+    await assert.rejects(run(b, cutSource({ admin: b.admin, env: processEnvironment(b, "cuts") }).take()), /drill/);
+    await run(a, a.client.put("k02", "later"));
+    await pass(a, 1_000);
+    assert.deepEqual(await namesIn(store, "sites/"), published);
+    destroy(a);
+    b.agents.failureRatio = 2;
+    b.agents.restart(FAILOVER);
+    await says(b, /cannot be promoted/);
+    assert.equal(await serves(b), false);
+    b.agents.failureRatio = 0;
+    await reports(b, "Serving");
+    assert.deepEqual([await get(b, "k01"), await get(b, "k02")], ["first", "later"]);
+  });
+
+  it("copies and follows a bucket whose large objects arrive late", async () => {
+    const { a, b, store } = await start();
+    const seenMs = new Map<string, number>();
+    const hasArrived = (name: string) => {
+      if (!seenMs.has(name)) seenMs.set(name, b.queue.nowMs);
+      return !name.startsWith("data/") || b.queue.nowMs > seenMs.get(name)! + 1_500;
+    };
+    interceptBucket(a, { put: (name, body) => store.put(name, body).finally(() => hasArrived(name)) });
+    interceptBucket(b, { get: async (name) => (hasArrived(name) ? store.get(name) : undefined) });
+    a.agents.restart();
+    b.agents.restart({ isStandby: true });
+    const points = new Set<string | undefined>();
+    for (let round = 0; round < 16; round++) {
+      await run(a, a.client.put("k02", Buffer.from(Array.from({ length: 80_000 }, () => a.random.int(256)))));
+      await pass(a, 500);
+      points.add(b.agents.status?.appliedPoint);
+      if (round >= 8) assert.equal(b.agents.status?.reason, "Following", b.agents.status?.message);
+    }
+    assert.ok(points.size > 6, [...points].join());
+  });
+
+  it("fails over with the given margins, to a segment that the primary has not announced", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    const { end } = await run(a, a.client.getSequence("ids", 1));
+    interceptBucket(a, {
+      put: (name, body) => (name.startsWith("sites/") ? new Promise(() => undefined) : store.put(name, body)),
+    });
+    a.agents.restart();
+    await run(a, a.client.put("k01", "second"));
+    await pass(a, 2_000);
+    destroy(a);
+    b.agents.overrides = { ...b.agents.overrides, sequenceMargin: 77 };
+    b.agents.restart(FAILOVER);
+    await reports(b, "Serving");
+    assert.deepEqual([await get(b, "k01"), (await run(b, b.client.getSequence("ids", 1))).start], ["second", end + 77]);
+  });
+
+  it("refuses to fail over without the key of the primary's record", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    await switchOver(a, b);
+    await reports(a, "Following");
+    const { codec } = a.repository;
+    const noKey = new RheaError("INVALID_CONFIG", "no key", { details: { summary: "key 7 is missing" } });
+    const decode: typeof codec.decode = (name, stored) =>
+      name.startsWith("sites/2/") ? Promise.reject(noKey) : codec.decode(name, stored);
+    a.agents.overrides = { repository: { ...a.repository, codec: { ...codec, decode } } };
+    destroy(b);
+    a.agents.restart({ isStandby: false, failoverFromEpoch: 2 });
+    await says(a, /key 7 is missing/);
+    assert.equal(a.agents.status?.role, "Standby");
+  });
 
   it("skips a scheduled base", async () => {
     const { a, b, store, follow, newBase } = await start();

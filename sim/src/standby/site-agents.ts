@@ -16,12 +16,13 @@ const INTERVAL_MS = 500;
 const PATIENT_SEEDS = 25;
 /** The writes of a change of roles. They come last, and must not find all faults spent. */
 const DECISIVE_STEP =
-  /^(Demoting|Promoting|Fenced) (put|record|FENCE|CMD|Set|Raise)|record (Promoting|Fenced)|SetRestore/;
+  /^(Demoting|Promoting|Fenced|Drill) (put|record|FENCE|CMD|Set|Raise)|record (Promoting|Fenced)|SetRestore/;
 const WRITE_STEP = /record|FENCE_|CMD_MIRROR|Place|put sites/;
 
 /** The site's manifest. */
 interface Flags {
   readonly isStandby: boolean;
+  readonly isDrill?: boolean | undefined;
   readonly failoverFromEpoch?: number | undefined;
 }
 
@@ -36,6 +37,8 @@ export class SiteAgents {
   /** Replaces options of the agents that start from now on. */
   overrides: Partial<ConstructorParameters<typeof SiteAgent>[0]> = {};
   flags: Flags = { isStandby: false };
+  /** Agents that have been replaced, and may still act on their old flags. */
+  lingering = 0;
   readonly #cluster: SmallCluster;
   readonly #repository: Repository;
   #current: AgentProcess | undefined;
@@ -64,6 +67,12 @@ export class SiteAgents {
     this.#current?.env.kill();
     this.#current = undefined;
     this.#isStopped = true;
+  }
+
+  /** Stops the agent in good order, as SIGTERM does. */
+  async shutDown(): Promise<void> {
+    await this.#current?.agent.writeLastPoint();
+    this.stop();
   }
 
   /** Hits up to this many of the coming steps. A step's chance falls as it recurs, or polling would get most faults. */
@@ -142,7 +151,11 @@ export class SiteAgents {
     env.logger.log("info", fault, { pauseMs });
     queue.plan(delayMs, () => (pauseMs === 0 ? env.kill() : env.pause(pauseMs)));
     // A paused agent wakes with its old flags, and runs beside its successor for a while.
-    later(pauseMs + 200, pauseMs + 1_500, () => env.kill());
+    this.lingering++;
+    later(pauseMs + 200, pauseMs + 1_500, () => {
+      env.kill();
+      this.lingering--;
+    });
     later(10, 300, () => this.#start());
   }
 }

@@ -25,6 +25,12 @@ export class Timeline {
   readonly expiring = new Map<string, { readonly earliestEndMs: number; isGone: boolean }>();
   /** Another has replaced it, so its counters may be behind. */
   isSuperseded = false;
+  /** Its site cannot know of the other's failover, or is in a drill, so the fences of both may be open. */
+  mayOverlap = false;
+  /** Its counters are discarded. */
+  isDrill = false;
+  /** Its site has started after the other's failover, so it must serve nobody. */
+  hasReturned = false;
 }
 
 export class SiteClients {
@@ -121,7 +127,10 @@ export class SiteClients {
 
   async #take(site: Site, counter: string, call: Promise<number | bigint>): Promise<void> {
     const before = this.#highest.get(counter);
+    const { isDrill, hasReturned } = this.timelineOf(site);
     const value = BigInt(await call);
+    if (isDrill || this.timelineOf(site).isDrill) return;
+    if (hasReturned) fail(site, `the former primary issued ${counter} ${value} after its return`);
     if (before !== undefined && value <= before.value && !this.timelineOf(site).isSuperseded)
       fail(site, `${counter} ${value} follows ${before.value} of cluster ${before.site.clusterId}`);
     if (value > (this.#highest.get(counter)?.value ?? -1n)) this.#highest.set(counter, { value, site });
@@ -135,7 +144,7 @@ export class SiteClients {
   /** Names rise, so a range between two written keys gets no new one. */
   async #writeKey(site: Site, client: RheaClient): Promise<void> {
     const { random, count } = site;
-    const { keys } = this.timelineOf(site);
+    const { keys, hasReturned } = this.timelineOf(site);
     const [prefix, number] = [`${random.pick(["k00", "k13", "k23"])}/w`, String(this.#names++).padStart(6, "0")];
     const key = prefix + number;
     const written = keys.present.filter((each) => each.startsWith(prefix));
@@ -147,6 +156,7 @@ export class SiteClients {
       await keys.delete(start, end, client.deleteRange(start, end));
       count("deleteRange");
     } else await keys.write(key, client.put(key, number));
+    if (hasReturned) fail(site, "the former primary took a write after its return");
   }
 
   /** No key may expire early, or return once a client has seen it gone. */

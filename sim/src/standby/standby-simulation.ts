@@ -1,12 +1,13 @@
 /**
- * The standby simulation: two clusters change roles under faults, while clients call both. Except during a forced
- * failover, they never both take writes, and no acknowledged write is lost.
+ * The standby simulation: two clusters change roles under faults, while clients call both. Drills aside, they never
+ * both take writes while both can read the bucket. Only a forced failover loses an acknowledged write.
  */
 import { RheaError } from "@rhea/common";
 import { createSimContext, type SimContext } from "../world/context.js";
 import { checkRegionInvariants, compareReplicas, isConverged } from "../world/invariants.js";
 import type { SimulationReport } from "../world/store-simulation.js";
 import { EXPIRING, findDifference, readPoint, readSite } from "./contents.js";
+import { beginDrill, endDrill } from "./drills.js";
 import { runFaults } from "./faults.js";
 import { Fences } from "./fences.js";
 import { startHistoryClients } from "./history-clients.js";
@@ -14,7 +15,7 @@ import { failOver, follow, switchOver } from "./role-changes.js";
 import { SiteClients, fail } from "./site-clients.js";
 import { startSites, untilStatus, type Sites } from "./sites.js";
 
-export const STANDBY_SCENARIOS = ["switchover", "failover"] as const;
+export const STANDBY_SCENARIOS = ["switchover", "failover", "drill"] as const;
 export type StandbyScenario = (typeof STANDBY_SCENARIOS)[number];
 
 /** Seeds take these in turn. */
@@ -25,7 +26,17 @@ const PLANS = {
     ["force", "force"],
     ["switch", "force"],
   ],
+  drill: [
+    ["drill", "switch"],
+    ["forceInDrill"],
+    ["improvise", "switch"],
+    ["drill", "revert"],
+    ["improvise", "force"],
+    ["switch", "drill", "force"],
+  ],
 } as const;
+type Change = (typeof PLANS)[StandbyScenario][number][number];
+const swapsRoles = (change: Change): boolean => ["switch", "force", "forceInDrill"].includes(change);
 /** Shorter than the bucket requests between one site's fence and the other's opening. */
 const FENCE_POLL_MS = 20;
 
@@ -38,7 +49,7 @@ export async function runStandbySimulation(
   sim: SimContext = createSimContext(seed),
 ): Promise<SimulationReport> {
   const sites = await startSites(sim);
-  const clients = new SiteClients(sites, scenario === "failover");
+  const clients = new SiteClients(sites, scenario !== "switchover");
   await runPlan(sites, clients, scenario).catch((error: unknown) => sim.onViolation(RheaError.from(error)));
   const totals = { operations: clients.operations, completed: clients.completed, close: async () => undefined };
   const [report, second] = [await sites[0].end(totals), await sites[1].end(totals)];
@@ -48,7 +59,7 @@ export async function runStandbySimulation(
 async function runPlan(initial: Sites, clients: SiteClients, scenario: StandbyScenario): Promise<void> {
   const [first, second] = initial;
   const { seed, random, until, violations } = first;
-  const plan = PLANS[scenario][seed % PLANS[scenario].length] ?? [];
+  const plan: readonly Change[] = PLANS[scenario][seed % PLANS[scenario].length] ?? [];
   await until("the accounts were not opened", () =>
     clients.bank.openAccounts({ name: "checker", client: first.client }).then(() => ""),
   );
@@ -60,15 +71,14 @@ async function runPlan(initial: Sites, clients: SiteClients, scenario: StandbySc
   clients.startCounters(second);
   clients.startWriters(second);
   watchFences(initial, clients);
-  const final = plan.filter((change) => change !== "revert").length % 2 === 0 ? initial : reversed(initial);
+  const final = plan.filter(swapsRoles).length % 2 === 0 ? initial : reversed(initial);
   const checkHistories = scenario === "switchover" ? startHistoryClients(final) : undefined;
   let sites = initial;
   for (const change of plan) {
     await runFaults(sites, random.pick([0, 500, 1_000]));
     if (violations.length > 0) return;
-    await (change === "force" ? failOver(sites, clients) : switchOver(sites, change === "revert"));
-    if (change !== "revert") sites = reversed(sites);
-    if (change === "force") await follow(sites);
+    await makeChange(change, sites, clients);
+    if (swapsRoles(change)) sites = reversed(sites);
   }
   await settle(sites, clients);
   if (checkHistories !== undefined) {
@@ -82,13 +92,21 @@ async function runPlan(initial: Sites, clients: SiteClients, scenario: StandbySc
   await checkData(sites, clients);
 }
 
+async function makeChange(change: Change, sites: Sites, clients: SiteClients): Promise<void> {
+  if (change === "switch" || change === "revert") return switchOver(sites, change === "revert");
+  if (change !== "force") await beginDrill(sites, clients, change === "improvise");
+  if (change === "drill" || change === "improvise") return endDrill(sites, clients);
+  await failOver(sites, clients);
+  await follow(reversed(sites));
+}
+
 function watchFences(sites: Sites, clients: SiteClients): void {
   const [first] = sites;
   const fences = sites.map((site) => new Fences(site));
   const poll = (): void => {
     for (const { ports } of sites) for (const port of ports) port.closeIfDead();
     const openKeys = fences.map((each) => each.findOpenKey());
-    if (!openKeys.includes(undefined) && !sites.some((site) => clients.timelineOf(site).isSuperseded))
+    if (!openKeys.includes(undefined) && !sites.some((site) => clients.timelineOf(site).mayOverlap))
       fail(first, `both clusters take writes, at the keys ${JSON.stringify(openKeys)}`);
     first.queue.plan(FENCE_POLL_MS, poll);
   };

@@ -1,7 +1,7 @@
 /** `STANDBY_SEEDS=100-199` runs other seeds in the long tests. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
-import { runStandbySimulation, type StandbyScenario } from "./standby-simulation.js";
+import { STANDBY_SCENARIOS, runStandbySimulation, type StandbyScenario } from "./standby-simulation.js";
 
 const DEFAULT_SEEDS = 60;
 const [FIRST = 1, LAST = FIRST] = (process.env["STANDBY_SEEDS"] ?? `1-${DEFAULT_SEEDS}`).split("-").map(Number);
@@ -15,6 +15,7 @@ const SOMETIMES = {
     ...["Primary", "Demoting", "Standby", "Promoting"].flatMap((role) => [`kill ${role}`, `pause ${role}`]),
   ],
   failover: ["primaryDown", "primaryCutOff", "primaryAlive", "divergedWrites", "kill Fenced"],
+  drill: ["drill", "improvisedDrill", "primaryDown", "primaryAlive", "kill Drill"],
 };
 
 /** Returns the names that were counted. Steps are cut to their role: hitting each one takes hundreds of seeds. */
@@ -35,7 +36,9 @@ describe("standby simulations", function () {
 
   it("fail over to one restore point, and keep the diverged writes", () => runSeeds("failover", 1, 1));
 
-  for (const scenario of ["switchover", "failover"] as const)
+  it("fail over in a drill to the primary's data", () => runSeeds("drill", 1, 1));
+
+  for (const scenario of STANDBY_SCENARIOS)
     it(`survive faults at the steps of a ${scenario} @long`, async () => {
       const seen = await runSeeds(scenario, FIRST, LAST);
       if (LAST - FIRST + 1 < DEFAULT_SEEDS) return;

@@ -2307,6 +2307,11 @@ spec:
                 description: StandbySpec sets the cluster's role among those that
                   share backup.destination. If unset, the cluster is to be the primary.
                 properties:
+                  drill:
+                    description: Opens this standby for clients and writes, unknown
+                      to the primary. It does not follow meanwhile. Turning it off
+                      discards those writes.
+                    type: boolean
                   enabled:
                     description: Makes the cluster follow the primary's backups and
                       refuse clients. A new cluster then ignores restoreFrom. The
@@ -2319,6 +2324,20 @@ spec:
                       It has no effect in any other epoch.
                     format: int64
                     minimum: 1
+                    type: integer
+                  revisionMargin:
+                    description: Added to revisions by a failover, so that they never
+                      go back. If unset, it follows from the age of the applied point.
+                    format: int64
+                    maximum: 1000000000000000
+                    minimum: 0
+                    type: integer
+                  sequenceMargin:
+                    description: Added to sequences by a failover, so that they never
+                      go back. If unset, it follows from the age of the applied point.
+                    format: int64
+                    maximum: 1000000000000000
+                    minimum: 0
                     type: integer
                   sourceClusterId:
                     description: ID of the cluster that a new standby follows. Needed
@@ -2334,6 +2353,10 @@ spec:
                   message: 'standby.failoverFromEpoch requires enabled: false; remove
                     it to make this cluster a standby'
                   rule: '!has(self.failoverFromEpoch) || !self.enabled'
+                - fieldPath: .drill
+                  message: 'standby.drill requires enabled: true; remove it to make
+                    this cluster the primary'
+                  rule: '!has(self.drill) || !self.drill || self.enabled'
               stores:
                 description: StoresSpec configures the stores.
                 properties:
@@ -3534,14 +3557,16 @@ spec:
                       the primary.
                     type: string
                   role:
-                    description: Only a Primary serves clients. Fenced is a former
-                      primary after a failover. Unset until a new standby has joined.
+                    description: Only a Primary serves clients, and a standby in a
+                      Drill. Fenced is a former primary after a failover. Unset until
+                      a new standby has joined.
                     enum:
                     - Primary
                     - Demoting
                     - Standby
                     - Promoting
                     - Fenced
+                    - Drill
                     type: string
                 type: object
               stores:
@@ -4847,4 +4872,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: fc2293f47ce8a38f9c717b365581f5f0613447c9078ad9e1998ccba1c35ea9ea
+# checksum: 7618fcd97794ccadfaf7e71270b73c0a920c031104e7d3076a7e051e0b4a3420

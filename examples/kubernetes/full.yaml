@@ -276,5 +276,8 @@ spec:
         nodeSelector: { kubernetes.io/os: linux }
   standby:
     enabled: false # true follows the cluster that archives to backup.destination
+    drill: false # true opens a standby for a rehearsal
     sourceClusterId: 123456789
     failoverFromEpoch: 1 # only to promote a standby whose primary is gone
+    revisionMargin: 10000000000
+    sequenceMargin: 100000000

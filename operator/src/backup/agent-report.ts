@@ -7,7 +7,7 @@ import { defined } from "../defined.js";
 
 const MAX_TEXT_LENGTH = 600;
 const TIMES = ["earliestRestorableTime", "latestRestorableTime", "lastBaseTime", "lastVerifiedTime"] as const;
-const ROLES = ["Primary", "Demoting", "Standby", "Promoting", "Fenced"] as const;
+const ROLES = ["Primary", "Demoting", "Standby", "Promoting", "Fenced", "Drill"] as const;
 
 export type AgentReport = Omit<ClusterBackupStatus, "destination"> & {
   readonly error?: string;

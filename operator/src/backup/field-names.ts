@@ -29,6 +29,9 @@ const FIELDS: Readonly<Record<Subject, typeof COMMON>> = {
   backup: {
     ...COMMON,
     standby: "standby.enabled",
+    drill: "standby.drill",
+    "revision-margin": "standby.revisionMargin",
+    "sequence-margin": "standby.sequenceMargin",
     "source-cluster": "standby.sourceClusterId",
     "failover-from-epoch": "standby.failoverFromEpoch",
     "scratch-dir": "the volume tmp in backup.podTemplate",

@@ -6,7 +6,7 @@ import type { BackupLocation, ClusterBackupStatus } from "../api/index.js";
 import type { AgentReport } from "./agent-report.js";
 import { nameFields } from "./field-names.js";
 import type { JobState } from "./job-state.js";
-import type { BackupCondition, Gate } from "./restore-gate.js";
+import { followsBackups, type BackupCondition, type Gate } from "./restore-gate.js";
 
 /**
  * An idle cluster gets a restore point once a minute. The chart's alerts use the same limits. On Kubernetes the report
@@ -48,7 +48,7 @@ export function backupHealth(input: BackupHealthInput): { status: ClusterBackupS
     ...times
   } = input.report ?? {};
   const kept = input.before?.destination === destination ? input.before : {};
-  const status = input.gate === "standby" ? { destination } : { ...kept, destination, ...times };
+  const status = followsBackups(input.gate) ? { destination } : { ...kept, destination, ...times };
   const [conditionStatus, reason, message] = classifyHealth(input, status);
   return {
     status,
@@ -73,7 +73,7 @@ function classifyHealth(
       "the cluster is suspended, but its last writes may not be archived: keep its volumes, or set suspend to false until the backup is healthy",
     ];
   if (isSuspended) return ["Unknown", "Suspended", "the cluster is suspended"];
-  if (gate === "standby") return ["Unknown", "Standby", "only the primary takes backups"];
+  if (followsBackups(gate)) return ["Unknown", "Standby", "only the primary takes backups"];
   if (gate !== "open") return ["Unknown", "WaitingForRestore", "backups start after the restore"];
   if ("why" in agent) return ["False", "AgentFailed", agent.why];
   if (report?.error !== undefined) return ["False", "BackupFailed", report.error];

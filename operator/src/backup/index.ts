@@ -28,6 +28,7 @@ export {
   type Job,
 } from "./jobs.js";
 export {
+  followsBackups,
   gateOf,
   isRoleSettled,
   restoredCondition,

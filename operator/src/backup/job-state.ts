@@ -57,6 +57,8 @@ export function describeFailure(output: string, exit: string): string {
   if (cause.includes("unknown option '--bootstrap")) return NO_BOOTSTRAP;
   if (/unknown option '--(standby|failover-from-epoch)/.test(cause))
     return "this version of Rhea has no spec.standby: upgrade the cluster with spec.version or spec.image";
+  if (/unknown option '--drill/.test(cause))
+    return "this version of Rhea has no drills: upgrade the cluster with spec.version or spec.image";
   if (/unknown command/.test(cause))
     return "this version of Rhea has no backups: upgrade the cluster with spec.version or spec.image";
   return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);

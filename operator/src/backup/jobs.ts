@@ -48,6 +48,11 @@ export function agentJob(backup: BackupSpec, standby?: RheaClusterSpec["standby"
         // It only selects whom to join, and a primary's image may not know the flag.
         "source-cluster": standby?.enabled === true ? standby.sourceClusterId : undefined,
         "failover-from-epoch": standby?.failoverFromEpoch,
+        drill: standby?.drill === true || undefined,
+        ...(standby?.failoverFromEpoch !== undefined && {
+          "revision-margin": standby.revisionMargin,
+          "sequence-margin": standby.sequenceMargin,
+        }),
       }),
     },
     ...defined({ resources, podTemplate }),

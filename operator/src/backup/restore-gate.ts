@@ -6,7 +6,7 @@
  * and the restore clears it, so neither an edited spec nor a lost status can start a restore on a cluster that has
  * served. The Restored condition is read back in the next reconcile, so its reasons are state and must not be renamed.
  */
-import { STARTED_EMPTY } from "@rhea/proto";
+import { DRILL_MARK, STARTED_EMPTY } from "@rhea/proto";
 import type { Condition, RheaClusterSpec } from "../api/index.js";
 import type { PdView, Plan } from "../plan/index.js";
 import { causeOf, describeRestore, errorCodeOf, problemOf, type JobState } from "./job-state.js";
@@ -19,8 +19,9 @@ export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "me
  * open, and the operator must not interfere. `unknown`: the cluster may have started closed, and PD has not said yet.
  * `incomplete`: the gate opened before the restore finished, for example because PD was rebuilt. `standby`: the
  * backup agent has closed it, or is about to take it over from a new cluster, and only the agent may open it.
+ * `drill`: the agent has opened a standby for clients, and nothing may back it up.
  */
-export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete" | "standby";
+export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete" | "standby" | "drill";
 
 /**
  * The fields of `restoreFrom` that select a fixed source. If one stays set, a second restore would miss the backups
@@ -52,9 +53,11 @@ export function gateOf(
   const wasPending = spec.restoreFrom !== undefined && status === "False" && reason !== "ManualRestore";
   const wantsStandby = spec.standby?.enabled === true;
   if (view?.restoreGate === "closed" && wantsStandby) return "standby";
+  if (view?.restoreGate === undefined && view?.restoredFrom === DRILL_MARK) return "drill";
   if (view?.isBootstrapped === true)
     return view.restoreGate ?? (wasPending && view.restoredFrom === undefined ? "incomplete" : "open");
   const primary = conditions.find(({ type }) => type === "Primary");
+  if (primary?.reason === "Drill") return "drill";
   if (primary !== undefined) return primary.status === "True" ? "open" : "standby";
   if (wantsStandby) return "unknown";
   if (reason === "RestoreIncomplete") return "incomplete";
@@ -63,6 +66,9 @@ export function gateOf(
   if (isNew && status !== "True" && startsClosed(spec)) return "unknown";
   return status === "True" || spec.restoreFrom === undefined ? "open" : "unknown";
 }
+
+/** Whether the backups are another cluster's, and only the agent can change that. */
+export const followsBackups = (gate: Gate): boolean => gate === "standby" || gate === "drill";
 
 /** Undefined for an open cluster without `restoreFrom`. */
 export function restoredCondition(
@@ -94,7 +100,7 @@ export function restoredCondition(
   if (gate === "closed") return condition("False", ...whyClosed(spec, job));
   if (spec.restoreFrom === undefined) return undefined;
   const before = conditions.find(({ type }) => type === "Restored");
-  if (gate === "standby")
+  if (followsBackups(gate))
     return before?.status === "True" ? condition("True", before.reason, before.message) : undefined;
   const [reason, message] = outcomeOf(job, before, view?.restoredFrom);
   return condition("True", reason, message + pinningAdvice(spec));
@@ -145,7 +151,7 @@ function pinningAdvice({ backup, restoreFrom }: RheaClusterSpec): string {
 /** False while a cluster changes its role, or a standby does not keep up. */
 export function isRoleSettled(conditions: readonly (BackupCondition | undefined)[] = []): boolean {
   const primary = conditions.find((each) => each?.type === "Primary");
-  return primary === undefined || ["Serving", "Following", "Suspended"].includes(primary.reason);
+  return primary === undefined || ["Serving", "Following", "Drill", "Suspended"].includes(primary.reason);
 }
 
 /**
@@ -157,7 +163,8 @@ export function withBackupConditions(plan: Plan, added: readonly (BackupConditio
   const restore = added.find((each) => each?.type === "Restored" && each.status === "False");
   const cause = restore ?? added.find((each) => each?.type === "Primary");
   const isHealthy = conditions.some(({ type, status }) => type === "Ready" && status === "True");
-  const overrides: Record<string, Condition["status"]> = cause?.status === "False" ? { Available: "False" } : {};
+  const overrides: Record<string, Condition["status"]> =
+    cause?.status === "False" && cause.reason !== "Drill" ? { Available: "False" } : {};
   // An agent also fails because its cluster is starting or has an outage, which the plan explains better.
   if (STALLED_REASONS.includes(cause?.reason ?? "") && (restore !== undefined || isHealthy))
     Object.assign(overrides, { Ready: "False", Stalled: "True", Reconciling: "False" });

@@ -10,7 +10,7 @@ import type { AgentReport } from "./agent-report.js";
 import { nameFields } from "./field-names.js";
 import { MAX_POINT_AGE_MS } from "./health.js";
 import { problemOf, type JobState } from "./job-state.js";
-import type { BackupCondition, Gate } from "./restore-gate.js";
+import { followsBackups, type BackupCondition, type Gate } from "./restore-gate.js";
 
 interface StandbyInput {
   readonly spec: RheaClusterSpec;
@@ -62,7 +62,7 @@ export function standbyHealth(input: StandbyInput): StandbyHealth | undefined {
 }
 
 function isInvolved({ spec, gate, report, before }: StandbyInput): boolean {
-  if (gate !== "open" || spec.backup === undefined) return gate === "standby";
+  if (gate !== "open" || spec.backup === undefined) return followsBackups(gate);
   if (report !== undefined) return (report.standby ?? spec.standby) !== undefined;
   return before !== undefined || spec.standby?.enabled === true;
 }
@@ -72,19 +72,24 @@ function serving(report: AgentReport | undefined): [reason: string, message: str
   return ["Serving", report?.standby?.message ?? "the cluster is the primary"];
 }
 
-function progress({ spec, agent, report }: StandbyInput, lagMs = 0): [reason: string, message: string] {
+function progress({ spec, gate, agent, report }: StandbyInput, lagMs = 0): [reason: string, message: string] {
   if (spec.suspend === true) return ["Suspended", "the cluster is suspended"];
   if (spec.backup === undefined)
     return [
       "BackupRequired",
-      "the cluster is a standby and refuses clients: put spec.backup back, which it needs both to follow and to be promoted",
+      "the cluster is or has a standby: put spec.backup back, which it needs to follow, to be promoted, and to open after a start. If it is the primary and its standby is gone, run rheactl standby --force-open",
     ];
   const problem = report === undefined ? problemOf(agent, "backup") : undefined;
   if (problem !== undefined) return ["AgentFailed", problem];
   if (report?.standby === undefined) return ["Starting", "waiting for the backup agent to answer"];
   const { reason, message, status } = report.standby;
-  // These two reasons leave the cluster Ready, so they must not come from an agent that lags behind the spec or PD.
-  if (reason === "Serving" || (reason === "Following" && spec.standby?.enabled !== true))
+  // These reasons leave the cluster Ready, so they must not come from an agent that lags behind the spec or PD.
+  const { enabled = false, drill = false } = spec.standby ?? {};
+  if (
+    reason === "Serving" ||
+    (reason === "Following" && (!enabled || drill)) ||
+    (reason === "Drill" && !(drill && gate === "drill"))
+  )
     return ["Starting", "waiting for the backup agent to take up the change of role"];
   if (reason === "Following" && lagMs > MAX_POINT_AGE_MS)
     return ["Lagging", `the applied point is from ${status.appliedTime ?? ""}: check the primary and its backups`];

@@ -132,6 +132,8 @@ const SPECS: Rows = [
   ["a demotion", {}, { ...withStandby({ enabled: true }), restoreFrom: { ifExists: true } }, ACCEPTED],
   ["a failover", undefined, withStandby({ enabled: false, failoverFromEpoch: 1 }), ACCEPTED],
   ["a failover to a standby", undefined, withStandby({ enabled: true, failoverFromEpoch: 1 }), "requires enabled"],
+  ["a drill", undefined, withStandby({ enabled: true, drill: true }), ACCEPTED],
+  ["a drill on a primary", undefined, withStandby({ enabled: false, drill: true }), "drill requires enabled"],
   ["a standby of nothing", undefined, { standby: { enabled: true } }, "standby needs backup"],
   ["a guest as standby", undefined, { ...withStandby({ enabled: true }), pd: { cluster: "host" } }, "requires a PD"],
   ["added metadata", undefined, everywhere({ labels: { "a.b/c": "" }, annotations: { d: "e f" } }), ACCEPTED],

@@ -2159,9 +2159,15 @@ spec:
                     - rule: "!has(self.failoverFromEpoch) || !self.enabled"
                       message: "standby.failoverFromEpoch requires enabled: false; remove it to make this cluster a standby"
                       fieldPath: .failoverFromEpoch
+                    - rule: "!has(self.drill) || !self.drill || self.enabled"
+                      message: "standby.drill requires enabled: true; remove it to make this cluster the primary"
+                      fieldPath: .drill
                   properties:
                     enabled:
                       description: Makes the cluster follow the primary's backups and refuse clients. A new cluster then ignores restoreFrom. The roles are swapped once it is true on the primary and false on a standby.
+                      type: boolean
+                    drill:
+                      description: Opens this standby for clients and writes, unknown to the primary. It does not follow meanwhile. Turning it off discards those writes.
                       type: boolean
                     sourceClusterId:
                       description: ID of the cluster that a new standby follows. Needed only if unrelated clusters have written to backup.destination.
@@ -2173,6 +2179,18 @@ spec:
                       type: integer
                       format: int64
                       minimum: 1
+                    revisionMargin:
+                      description: Added to revisions by a failover, so that they never go back. If unset, it follows from the age of the applied point.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      maximum: 1000000000000000
+                    sequenceMargin:
+                      description: Added to sequences by a failover, so that they never go back. If unset, it follows from the age of the applied point.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      maximum: 1000000000000000
             status:
               description: RheaClusterStatus is the most recently observed state of the cluster. Read-only.
               type: object
@@ -2462,9 +2480,9 @@ spec:
                   type: object
                   properties:
                     role:
-                      description: Only a Primary serves clients. Fenced is a former primary after a failover. Unset until a new standby has joined.
+                      description: Only a Primary serves clients, and a standby in a Drill. Fenced is a former primary after a failover. Unset until a new standby has joined.
                       type: string
-                      enum: [Primary, Demoting, Standby, Promoting, Fenced]
+                      enum: [Primary, Demoting, Standby, Promoting, Fenced, Drill]
                     epoch:
                       description: Rises with each switchover and failover.
                       type: integer

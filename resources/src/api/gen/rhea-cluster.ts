@@ -647,10 +647,16 @@ export interface RestoreSpec {
 export interface StandbySpec {
   /** Makes the cluster follow the primary's backups and refuse clients. A new cluster then ignores restoreFrom. The roles are swapped once it is true on the primary and false on a standby. */
   readonly enabled: boolean;
+  /** Opens this standby for clients and writes, unknown to the primary. It does not follow meanwhile. Turning it off discards those writes. */
+  readonly drill?: boolean;
   /** ID of the cluster that a new standby follows. Needed only if unrelated clusters have written to backup.destination. */
   readonly sourceClusterId?: number;
   /** Promotes this standby without the primary, and so without the writes that it has not received. Set it to status.standby.epoch. It has no effect in any other epoch. */
   readonly failoverFromEpoch?: number;
+  /** Added to revisions by a failover, so that they never go back. If unset, it follows from the age of the applied point. */
+  readonly revisionMargin?: number;
+  /** Added to sequences by a failover, so that they never go back. If unset, it follows from the age of the applied point. */
+  readonly sequenceMargin?: number;
 }
 
 /** RheaClusterSpec is the desired state of the cluster. Only stores is required. */
@@ -869,8 +875,8 @@ export interface ClusterBackupStatus {
 
 /** StandbyStatus is the role of a cluster that is or has a standby. The Primary condition explains it. */
 export interface StandbyStatus {
-  /** Only a Primary serves clients. Fenced is a former primary after a failover. Unset until a new standby has joined. */
-  readonly role?: "Primary" | "Demoting" | "Standby" | "Promoting" | "Fenced";
+  /** Only a Primary serves clients, and a standby in a Drill. Fenced is a former primary after a failover. Unset until a new standby has joined. */
+  readonly role?: "Primary" | "Demoting" | "Standby" | "Promoting" | "Fenced" | "Drill";
   /** Rises with each switchover and failover. */
   readonly epoch?: number;
   /** ID of the primary in this epoch. */
@@ -1556,6 +1562,12 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.failoverFromEpoch) || !self.enabled",
     "message": "standby.failoverFromEpoch requires enabled: false; remove it to make this cluster a standby",
     "fieldPath": ".failoverFromEpoch"
+  },
+  {
+    "path": "spec.standby",
+    "rule": "!has(self.drill) || !self.drill || self.enabled",
+    "message": "standby.drill requires enabled: true; remove it to make this cluster the primary",
+    "fieldPath": ".drill"
   }
 ];
 
@@ -4717,11 +4729,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "rule": "!has(self.failoverFromEpoch) || !self.enabled",
               "message": "standby.failoverFromEpoch requires enabled: false; remove it to make this cluster a standby",
               "fieldPath": ".failoverFromEpoch"
+            },
+            {
+              "rule": "!has(self.drill) || !self.drill || self.enabled",
+              "message": "standby.drill requires enabled: true; remove it to make this cluster the primary",
+              "fieldPath": ".drill"
             }
           ],
           "properties": {
             "enabled": {
               "description": "Makes the cluster follow the primary's backups and refuse clients. A new cluster then ignores restoreFrom. The roles are swapped once it is true on the primary and false on a standby.",
+              "type": "boolean"
+            },
+            "drill": {
+              "description": "Opens this standby for clients and writes, unknown to the primary. It does not follow meanwhile. Turning it off discards those writes.",
               "type": "boolean"
             },
             "sourceClusterId": {
@@ -4735,6 +4756,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "integer",
               "format": "int64",
               "minimum": 1
+            },
+            "revisionMargin": {
+              "description": "Added to revisions by a failover, so that they never go back. If unset, it follows from the age of the applied point.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 0,
+              "maximum": 1000000000000000
+            },
+            "sequenceMargin": {
+              "description": "Added to sequences by a failover, so that they never go back. If unset, it follows from the age of the applied point.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 0,
+              "maximum": 1000000000000000
             }
           }
         }
@@ -5176,14 +5211,15 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "object",
           "properties": {
             "role": {
-              "description": "Only a Primary serves clients. Fenced is a former primary after a failover. Unset until a new standby has joined.",
+              "description": "Only a Primary serves clients, and a standby in a Drill. Fenced is a former primary after a failover. Unset until a new standby has joined.",
               "type": "string",
               "enum": [
                 "Primary",
                 "Demoting",
                 "Standby",
                 "Promoting",
-                "Fenced"
+                "Fenced",
+                "Drill"
               ]
             },
             "epoch": {

@@ -70,7 +70,8 @@ export function createStandbyMetrics(registry: Registry) {
     for (const each of [applied, fenced, pending]) each.remove(labels);
     if (health === undefined) return;
     const { role, appliedTime } = health.status;
-    if (role === "Standby" && appliedTime !== undefined) applied.set(labels, Date.parse(appliedTime) / 1000);
+    if ((role === "Standby" || role === "Drill") && appliedTime !== undefined)
+      applied.set(labels, Date.parse(appliedTime) / 1000);
     fenced.set(labels, Number(role === "Fenced"));
     pending.set(labels, Number(health.isSwitchPending && role !== "Fenced"));
   };

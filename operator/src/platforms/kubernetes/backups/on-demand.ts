@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { API_VERSION, BACKUP_KIND, type RheaBackupSpec, type RheaBackupStatus } from "../../../api/index.js";
-import { gateOf, onDemandJob, onDemandStatus, type JobState } from "../../../backup/index.js";
+import { followsBackups, gateOf, onDemandJob, onDemandStatus, type JobState } from "../../../backup/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Pod, type Resource } from "../../../kube/index.js";
 import { gatherObjects } from "../observe/cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
@@ -112,7 +112,7 @@ async function start(deps: Deps, writer: Writer, object: RheaBackupObject, podNa
   if (spec.backup === undefined) return blocked("has no spec.backup");
   if (spec.suspend === true) return blocked("is suspended");
   const gate = gateOf(spec, conditions);
-  if (gate !== "open") return blocked(gate === "standby" ? ON_STANDBY : "is being restored");
+  if (gate !== "open") return blocked(followsBackups(gate) ? ON_STANDBY : "is being restored");
   if (!conditions.some(({ type, status }) => type === "Available" && status === "True"))
     return blocked("is not Available");
   const objects = gatherObjects(key, cluster, deps.caches, deps.settings);

@@ -349,6 +349,27 @@ describe("spec.standby", () => {
     assert.deepEqual([api.objects().object.status?.standby, events], [promoted, ["Standby", "Primary"]]);
   });
 
+  it("is Ready in a drill, which is never archived, and not while that begins or ends", async () => {
+    const { api, environment, edit, report, args, registry } = await following();
+    await edit({ standby: { enabled: true, drill: true, sequenceMargin: 5 } });
+    assert.match(await report(FOLLOWING), /Ready=False Starting/);
+    assert.match(args() ?? "", / --standby --drill (?!--sequence)/);
+    Object.assign(environment, { restoreGate: undefined, restoredFrom: "drill" });
+    const drill = { ...FOLLOWING, role: "Drill", reason: "Drill", message: "turn off --drill" };
+    for (const hasView of [true, false]) {
+      environment.hasView = hasView;
+      assert.match(
+        await report(drill),
+        /Ready=True.*BackupHealthy=Unknown Standby.*Primary=False Drill: turn off standby.drill/s,
+      );
+    }
+    assert.equal(api.objects().object.status?.standby?.role, "Drill");
+    assert.doesNotMatch(await registry.metrics(), /^rhea_cluster_backup/m);
+    await edit({ standby: { enabled: false, drill: null, failoverFromEpoch: 1 } });
+    assert.match(await report(drill), /Ready=False Starting/);
+    assert.match(args() ?? "", /--failover-from-epoch=1 --sequence-margin=5 /);
+  });
+
   it("keeps showing the lag when the agent is dead, and has no backup metrics", async () => {
     const { api, environment, reconcile, registry } = await following();
     environment.nowMs = 600_000;

@@ -11,6 +11,7 @@ import {
   agentJob,
   backupHealth,
   clusterRestoreJob,
+  followsBackups,
   gateOf,
   isRoleSettled,
   lacksBootstrap,
@@ -59,7 +60,7 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   if (policy !== undefined && !desired.networkPolicy.isEnabled && context.plan.mode === "Reconcile")
     await attempt(name, () => writer.remove(RESOURCES.networkPolicies, policy));
   const polled = agent.kind === "running" ? await pollAgent(context, findJobPod(context, name)) : undefined;
-  const isArchiving = spec.backup !== undefined && gate !== "standby";
+  const isArchiving = spec.backup !== undefined && !followsBackups(gate);
   const lastPoint = isArchiving ? trackLastPoint(context, agent, polled?.report) : undefined;
   if (desired.suspend && lastPoint !== "pending" && context.plan.mode === "Reconcile")
     await removePod(context, findJobPod(context, name));
@@ -134,7 +135,7 @@ async function syncAgent(context: ReconcileContext, name: string, gate: Gate): P
   const pod = findJobPod(context, name);
   if (context.plan.mode !== "Reconcile") return jobStateOf(pod);
   // Only the agent can finish a switchover, so behind its gate it outlives even spec.backup.
-  const isWanted = gate === "standby" || (backup !== undefined && (gate === "open" || gate === "unknown"));
+  const isWanted = followsBackups(gate) || (backup !== undefined && (gate === "open" || gate === "unknown"));
   const canStart =
     gate !== "unknown" && !desired.suspend && (pod !== undefined || [...pods.store.values()].some(isRheaReady));
   // A lost node never confirms the deletion. Two agents at once are safe.
@@ -177,7 +178,7 @@ async function pollAgent(
     });
   const hasChanged =
     report !== undefined && (last?.published === undefined || outlineOf(report) !== outlineOf(last.published));
-  const everyMs = report?.standby?.status.role === "Standby" ? LAG_EVERY_MS : STATUS_EVERY_MS;
+  const everyMs = ["Standby", "Drill"].includes(report?.standby?.status.role ?? "") ? LAG_EVERY_MS : STATUS_EVERY_MS;
   const isDue = suspend || last === undefined || hasChanged || nowMs - last.publishedAtMs >= everyMs;
   reconcilerState.agent = {
     ...(isDue ? { published: report, publishedAtMs: nowMs, publishedWallMs: wallMs } : last),

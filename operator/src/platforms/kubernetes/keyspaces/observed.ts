@@ -187,7 +187,7 @@ export function observeCluster(
     // From the spec, because disabling etcd does not withdraw permission.
     allowedNamespaces: objects.object.spec.etcd?.allowedNamespaces ?? [],
     isPaused: modeNow(desired, wallMs) !== "Reconcile",
-    isRestoring: gate !== "open" && gate !== "standby",
+    isRestoring: !["open", "standby", "drill"].includes(gate),
     isStandby: gate === "standby",
     isSwitching: gate === "standby" && !["Standby", "Fenced"].includes(objects.object.status?.standby?.role ?? ""),
     isMirrored: objects.object.status?.standby !== undefined,

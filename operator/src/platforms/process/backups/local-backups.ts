@@ -11,6 +11,7 @@ import {
   agentJob,
   backupHealth,
   clusterRestoreJob,
+  followsBackups,
   gateOf,
   onDemandJob,
   onDemandStatus,
@@ -91,7 +92,7 @@ export class LocalBackups {
       this.#conditions,
       view,
     );
-    const needsAgent = gate === "standby" || (gate === "open" && spec.backup !== undefined);
+    const needsAgent = followsBackups(gate) || (gate === "open" && spec.backup !== undefined);
     if (plan.mode === "Reconcile" && !needsAgent) await this.#jobs.stop(AGENT);
     const canBackUp = canStart && gate === "open";
     const agent =

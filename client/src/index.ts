@@ -82,7 +82,7 @@ export type { KeyspaceAdmin, KeyspaceChange, KeyspaceRef, NewKeyspace } from "./
 export type { RecoveredRegion, RecoveryAdmin, RecoveryOptions, RecoveryPlan, RecoveryStore } from "./recovery/api.js";
 export type { StoreKept } from "./admin/retained-data.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
-export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState, STANDBY_GATE } from "@rhea/proto";
+export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState, PrimaryCheck, STANDBY_GATE } from "@rhea/proto";
 export type {
   ClientCas,
   ClientCasInit,

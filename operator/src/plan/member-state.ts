@@ -56,12 +56,19 @@ export function hasJustStarted({ process }: MemberRecord, now: number): boolean 
   return process.kind === "running" && process.failingSinceMs === undefined && now - process.sinceMs < START_GRACE_MS;
 }
 
-/** Whether it does not run, and has failed to for longer than a passing fault would explain. */
+/** Whether it does not run, and has failed to for longer than a transient fault would explain. */
 export function isStuck(record: MemberRecord, now: number): boolean {
   const { process, refusal } = record;
   if (process.kind === "running" || process.kind === "stopping" || isRestarting(record, now)) return false;
   if (process.kind === "stopped") return now - (refusal?.sinceMs ?? now) >= START_GRACE_MS;
   return now - (process.kind === "exited" ? process.failingSinceMs : process.sinceMs) >= START_GRACE_MS;
+}
+
+/** Whether it is in a crash loop, or has not started for longer than the wait for a new node would explain. */
+export function isBroken(record: MemberRecord, now: number): boolean {
+  const { process } = record;
+  if (process.kind === "running") return process.failingSinceMs !== undefined && process.isReady !== true;
+  return process.kind === "pending" ? now - process.sinceMs >= POD_GRACE_MS : isStuck(record, now);
 }
 
 /** Names an OOM kill from which the process has restarted. */

@@ -9,6 +9,9 @@ const OLD: Revision = { settings: { image: "rhea:1" }, pullSecrets: [], outdated
 const NEW: Revision = { settings: { image: "rhea:2" }, pullSecrets: [] };
 const READY = { kind: "running", sinceMs: NOW - 700_000, isReady: true } as const;
 const CRASHING = { ...FAILING, restartsByItself: true } as ProcessState;
+const UNREADY = { ...READY, isReady: false };
+const pending = (cause: "unschedulable" | "starting", ms: number) =>
+  ({ kind: "pending", cause, why: "it waits", sinceMs: NOW - ms }) as const;
 const OVERDUE = { updating: { "demo-store-0": observed().wallMs - 600_000 } };
 
 function member(podRevision: Revision | undefined, servedRevision: Revision, state: ProcessState = READY) {
@@ -50,6 +53,24 @@ describe("revisions", () => {
     const { steps, updating } = decide([broken], { updating: {} });
     assert.deepEqual([steps, updating], [["restart demo-store-0"], { "demo-store-0": null }]);
     assert.deepEqual(decide([member(NEW, OLD, CRASHING), broken], { updating: {} }).steps, []);
+  });
+
+  it("reach one preempted member at most, and none while an updated one is not ready", () => {
+    const preempted = member(OLD, OLD, pending("unschedulable", 25_000));
+    const { steps, updating } = decide([preempted, preempted], { updating: {} });
+    assert.deepEqual([steps, updating], [["restart demo-store-0"], { "demo-store-0": null }]);
+    for (const others of [[preempted], [preempted, preempted], [member(OLD, OLD, CRASHING)]])
+      assert.deepEqual(decide([member(NEW, OLD, UNREADY), ...others], { updating: {} }).steps, []);
+  });
+
+  it("fix members that all crash one by one, although the first cannot be ready alone", () => {
+    const broken = member(OLD, OLD, CRASHING);
+    for (const [stores, next] of [
+      [[broken, broken, broken], 0],
+      [[member(NEW, OLD, UNREADY), broken, broken], 1],
+      [[member(NEW, NEW), member(NEW, NEW), broken], 2],
+    ] as const)
+      assert.deepEqual(decide(stores, { updating: {} }).steps, [`restart demo-store-${next}`]);
   });
 
   it("are undone at the deadline, also after a member has served for a while", () => {

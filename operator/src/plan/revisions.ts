@@ -12,7 +12,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
-import { isOpeningData, isStuck, outdatedOf, servesSteadily } from "./member-state.js";
+import { isBroken, isOpeningData, isStuck, outdatedOf, servesSteadily } from "./member-state.js";
 import { cannotReturn, mustChangeNode } from "./node-conflict.js";
 import type { MemberRecord, Observed } from "./observed.js";
 import type { Component, Revision, RolloutState } from "./revision-state.js";
@@ -112,13 +112,20 @@ function pendingChange(record: MemberRecord, rollout: Rollout, isLastGood: boole
     : undefined;
 }
 
-/** Whether a member may get the spec's revision: every other one that has got it is at least running. */
-function mayUpdate(name: string, { hold, awaitsPd, members, state }: Rollout): boolean {
-  const isInDoubt = ({ name: other, process }: MemberRecord) =>
-    other !== name &&
-    other in state.updating &&
-    (process.kind !== "running" || (process.failingSinceMs !== undefined && process.isReady !== true));
-  return hold !== "all" && !awaitsPd && !members.some(isInDoubt);
+/**
+ * Whether a member may get the spec's revision: every other one that has got it serves. If too many members are broken
+ * for a quorum, none may be able to serve, and it is enough that they run.
+ */
+function mayUpdate(name: string, { hold, awaitsPd, members, state, now }: Rollout): boolean {
+  const lacksQuorum = members.filter((record) => isBroken(record, now)).length * 2 >= members.length;
+  const isUnproven = (other: MemberRecord) =>
+    !isUntouched(other) && !(lacksQuorum && other.process.kind === "running" && !isBroken(other, now));
+  const updating = members.filter((other) => other.name !== name && other.name in state.updating);
+  return hold !== "all" && !awaitsPd && !updating.some(isUnproven);
+}
+
+function isUntouched({ process, podRevision }: MemberRecord): boolean {
+  return process.kind === "running" && podRevision?.outdated !== undefined;
 }
 
 /** Gives each start its revision, and records which members the rollout has reached. */
@@ -129,7 +136,7 @@ export function assignRevisions(
 ): PlanPart & { readonly revisions?: RevisionState } {
   if (rollouts === undefined) return part;
   const reached: Record<Component, string[]> = { pd: [], store: [] };
-  const actions = part.actions.map((action): Action => {
+  const actions = part.actions.flatMap((action): Action | [] => {
     if (!isStart(action) && action.kind !== "restartProcess") return action;
     const { name } = action;
     const pd = context.pds.find(({ record }) => record.name === name);
@@ -144,8 +151,10 @@ export function assignRevisions(
     const isHeld = rollout.hold === "all" || (rollout.hold === "restarts" && record?.initialised === true);
     // Only the rollout restarts a member that serves, and it has checked the others.
     const isAllowed = health?.kind === "live" || mayUpdate(name, rollout);
-    if (isHeld || !(name in rollout.state.updating || (isDue && isAllowed)))
-      return isStart(action) ? { ...action, revision } : action;
+    if (!isHeld && name in rollout.state.updating) return action;
+    if (isHeld || !isDue || !isAllowed) return isStart(action) ? { ...action, revision } : action;
+    // A plan reaches one member at most.
+    if (reached[component].length > 0) return isStart(action) ? { ...action, revision } : [];
     reached[component].push(name);
     return action;
   });
@@ -176,11 +185,8 @@ function startsUpdated({ pds, stores, desired, now }: Context, component: Compon
 }
 
 /** When the rollout turns to another member, it forgets those whose restart was planned but never happened. */
-function withReached({ state, members }: Rollout, names: readonly string[]): RolloutState {
-  const added = names.filter((name) => !(name in state.updating));
+function withReached({ state, members }: Rollout, added: readonly string[]): RolloutState {
   if (added.length === 0) return state;
-  const isUntouched = ({ process, podRevision }: MemberRecord) =>
-    process.kind === "running" && podRevision?.outdated !== undefined;
   const untouched = members.filter(isUntouched).map(({ name }) => name);
   const kept = Object.entries(state.updating).filter(([name]) => !untouched.includes(name));
   return { ...state, updating: Object.fromEntries([...kept, ...added.map((name) => [name, null] as const)]) };

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
-import { servesSteadily } from "./member-state.js";
+import { hostLossOf, isBroken, servesSteadily } from "./member-state.js";
 import type { MemberRecord, PdView } from "./observed.js";
 import type { Revision } from "./revision-state.js";
 
@@ -43,6 +43,17 @@ export function lastGoodRevision(
   return (
     candidates.find((each) => each === record?.servedRevision) ?? candidates.toSorted((a, b) => count(b) - count(a))[0]
   );
+}
+
+export function hasServedSpec({ servedRevision }: MemberRecord): boolean {
+  return servedRevision !== undefined && servedRevision.outdated === undefined;
+}
+
+/** Whether its pod has an earlier revision that no longer starts, as when a ConfigMap of it has been pruned. */
+export function cannotStartOutdated(record: MemberRecord, now: number): boolean {
+  const { process, podRevision } = record;
+  if (process.kind !== "pending" || podRevision?.outdated === undefined || hostLossOf(record) !== undefined) return false;
+  return process.cause !== "unschedulable" && process.cause !== "volume" && isBroken(record, now);
 }
 
 /** Whether a member last served with another image than the spec's. */

@@ -28,10 +28,10 @@ function decide(stores: readonly Partial<StoreRecord>[], state: RolloutState, mo
     rollouts: { pd: { state: { updating: {} } }, store: { state } },
     ...more,
   });
-  const { actions, revisions, status } = plan(seen, wanted({ image: "rhea:2", ...spec }), NOW);
+  const { actions, revisions, blocked } = plan(seen, wanted({ image: "rhea:2", ...spec }), NOW);
   const imageOf = (action: (typeof actions)[number]) =>
     "revision" in action ? ` ${action.revision.settings["image"]}` : "";
-  return { ...revisions?.rollouts.store, steps: actions.map((each) => describeStep(each) + imageOf(each)), status };
+  return { ...revisions?.rollouts.store, served: revisions?.served, steps: actions.map((each) => describeStep(each) + imageOf(each)), reasons: blocked.map(({ reason }) => reason) };
 }
 
 describe("revisions", () => {
@@ -78,8 +78,37 @@ describe("revisions", () => {
     assert.deepEqual(steps, ["restart demo-store-0"]);
     assert.match(failure?.message ?? "", /change of image.*demo-store-0.*600 s: it exited with code 1 \(no\)/);
     const late = decide([member(NEW, NEW, CRASHING)], { updating: {} }, {}, { progressDeadlineMs: 300_000 });
-    const next = decide([member(undefined, NEW, { kind: "stopped" })], { updating: {}, failure: late.failure! });
+    const served = late.served!.get("demo-store-0")!;
+    const next = decide([member(undefined, served, { kind: "stopped" })], { updating: {}, failure: late.failure! });
     assert.deepEqual([late.steps, next.steps], [["restart demo-store-0"], ["start demo-store-0 rhea:1"]]);
+  });
+
+  describe("after a failure", () => {
+    const failed = { updating: {}, failure: { generation: 1, message: "failed" } };
+    const pruned = member(OLD, OLD, pending("starting", 3_600_000));
+
+    it("stay with a member that has served with them", () => {
+      assert.deepEqual(decide([member(undefined, NEW, { kind: "stopped" })], failed).steps, ["start demo-store-0"]);
+      assert.deepEqual(decide([member(NEW, NEW, pending("starting", 1_000))], failed).steps, []);
+    });
+
+    it("are tried again on a member whose last good one cannot start", () => {
+      const { steps, updating } = decide([pruned, pruned], failed);
+      assert.deepEqual(steps, ["restart demo-store-0"]);
+      assert.deepEqual(decide([lost, pruned], { updating: updating! }).steps, ["start demo-store-0"]);
+      assert.deepEqual(decide([member(NEW, NEW), pruned], { updating: {} }).steps, ["restart demo-store-1"]);
+      for (const process of [pending("starting", 60_000), pending("unschedulable", 3_600_000)])
+        assert.deepEqual(decide([member(OLD, OLD, process)], failed).failure, failed.failure);
+    });
+
+    it("of PD reach only such a store", () => {
+      const pds = [pdRecord(0, member(NEW, { ...NEW, outdated: "resources" }, CRASHING))];
+      const steps = (stores: Partial<StoreRecord>[], state: RolloutState) =>
+        decide(stores, state, { pds, rollouts: { pd: { state: failed }, store: { state } } }).steps.filter((step) => step.includes("store"));
+      assert.deepEqual(steps([], { updating: {} }), []);
+      assert.deepEqual(steps([pruned, pruned], { updating: {} }), ["restart demo-store-0"]);
+      assert.deepEqual(steps([lost, pruned], { updating: { "demo-store-0": null } }), ["start demo-store-0"]);
+    });
   });
 
   const host = { name: "node", state: "notReady", isCordoned: false, labels: {} } as const;
@@ -95,6 +124,12 @@ describe("revisions", () => {
       assert.deepEqual([steps, failure], [[], undefined]);
     });
   }
+
+  it("wait for an unready pod, and name the container to check", () => {
+    const advice = (process: ProcessState) => decide([member(NEW, OLD, process)], { updating: {} }).reasons.join();
+    assert.match(advice(UNREADY), /check the store's log/);
+    assert.match(advice({ ...READY, unreadySidecars: "proxy" }), /check its sidecars/);
+  });
 
   it("are tried again for a new generation of the spec", () => {
     const failed = { updating: {}, failure: { generation: 1, message: "failed" } };

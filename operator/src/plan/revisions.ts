@@ -3,7 +3,7 @@
  *
  * A member keeps the revision that it last served with, also in a new pod, until the rollout restarts it. It is then
  * `updating` until it serves. If that takes too long, the rollout has failed. A failed rollout and one that a dry run
- * has rejected are held: running members stay as they are, and every new pod gets the last good revision.
+ * has rejected are held: running members stay as they are, and no further member gets the spec's revision.
  *
  * `reviewRevisions` runs before the other parts of the plan, and leaves `outdated` only on the processes that they may
  * restart. `assignRevisions` runs after them. A platform without `Observed.rollouts` always starts the spec's revision.
@@ -17,7 +17,7 @@ import { cannotReturn, mustChangeNode } from "./node-conflict.js";
 import type { MemberRecord, Observed } from "./observed.js";
 import type { Component, Revision, RolloutState } from "./revision-state.js";
 import { isStart } from "./priority.js";
-import { lacksImage, lastGoodRevision, withServedRevision } from "./last-good.js";
+import { cannotStartOutdated, hasServedSpec, lacksImage, lastGoodRevision, withServedRevision } from "./last-good.js";
 import { trackProgress } from "./rollout-progress.js";
 import type { Context } from "./store-health.js";
 
@@ -27,6 +27,8 @@ interface Rollout {
   readonly state: RolloutState;
   /** What may not get the spec's revision. A quota holds only restarts, because the settings themselves are valid. */
   readonly hold: "all" | "restarts" | undefined;
+  /** The API server refuses the spec's revision, even for a member that has served with it. */
+  readonly isRejected: boolean;
   /** PD goes first, and has not got that far. */
   readonly awaitsPd: boolean;
   readonly lastGood: (record: MemberRecord | undefined) => Revision | undefined;
@@ -56,18 +58,20 @@ export function reviewRevisions(given: Observed, desired: DesiredCluster, now: n
   const track = (component: Component, members: readonly MemberRecord[]) => {
     const lastGood = (record: MemberRecord | undefined) => lastGoodRevision(record, members, desired, view);
     const state = trackProgress({ component, members, lastGood, observed: given, desired, now }, seen[component].state);
-    return { members, lastGood, state, now };
+    return { members, lastGood, state, now, isRejected: seen[component].rejection === "other" };
   };
   const [ofPd, ofStores] = [track("pd", pds), track("store", stores)];
   const rejections = [seen.pd.rejection, seen.store.rejection];
   const holdOf = (isHeld: boolean): Rollout["hold"] => {
-    if (isHeld || ofPd.state.failure !== undefined || rejections.includes("other")) return "all";
+    if (isHeld || rejections.includes("other")) return "all";
     return rejections.includes("quota") ? "restarts" : undefined;
   };
-  const pd = { ...ofPd, hold: holdOf(false), awaitsPd: false };
+  const hasPdFailed = ofPd.state.failure !== undefined;
+  const pd = { ...ofPd, hold: holdOf(hasPdFailed), awaitsPd: false };
+  const needsSpec = stores.some((each) => cannotStartOutdated(each, now) || each.name in ofStores.state.updating);
   const store = {
     ...ofStores,
-    hold: holdOf(ofStores.state.failure !== undefined || seen.pd.rejection !== undefined),
+    hold: holdOf(ofStores.state.failure !== undefined || seen.pd.rejection !== undefined || (hasPdFailed && !needsSpec)),
     awaitsPd: pds.some((record) => lacksImage(record, desired)),
   };
   return {
@@ -98,8 +102,10 @@ function pendingChange(record: MemberRecord, rollout: Rollout, isLastGood: boole
   const { outdated } = record.podRevision ?? {};
   const hasLastGood = rollout.lastGood(record) !== undefined;
   if (outdated === undefined) {
-    const isAffected = hasLastGood && !servesSteadily(record) && !isOpeningData(record, now);
-    return state.failure !== undefined && isAffected ? UNDO : undefined;
+    const isAffected = hasServedSpec(record)
+      ? record.process.kind === "exited" && isStuck(record, now)
+      : !servesSteadily(record) && !isOpeningData(record, now);
+    return state.failure !== undefined && hasLastGood && isAffected ? UNDO : undefined;
   }
   const isRunning = record.process.kind === "running";
   // Otherwise a replacement would cancel itself by taking the spare quota.
@@ -158,18 +164,24 @@ export function assignRevisions(
     reached[component].push(name);
     return action;
   });
-  const served = [...rollouts.pd.members, ...rollouts.store.members].flatMap(({ name, servedRevision }) =>
-    servedRevision === undefined ? [] : [[name, servedRevision] as const],
-  );
+  const served = [...servedRevisions(rollouts.pd), ...servedRevisions(rollouts.store)];
   const states = { pd: withReached(rollouts.pd, reached.pd), store: withReached(rollouts.store, reached.store) };
   return { ...part, actions, revisions: { rollouts: states, served: new Map(served) } };
 }
 
+/** A member that has failed with the spec's revision no longer counts as having served with it. */
+function servedRevisions(rollout: Rollout): (readonly [string, Revision])[] {
+  return rollout.members.flatMap((record) => {
+    const hasFailed = hasServedSpec(record) && outdatedOf(review(record, rollout).process) === UNDO;
+    const revision = hasFailed ? rollout.lastGood(record) : record.servedRevision;
+    return revision === undefined ? [] : [[record.name, revision] as const];
+  });
+}
+
 /** The revision of a member that is not being updated. Undefined: the spec's, which has served or is the only one. */
-function fallbackOf(record: MemberRecord | undefined, { members, hold, lastGood }: Rollout): Revision | undefined {
-  const witnesses = record?.servedRevision === undefined ? members : [record];
-  const isProven = witnesses.some(({ servedRevision }) => servedRevision && servedRevision.outdated === undefined);
-  return isProven && hold !== "all" ? undefined : lastGood(record);
+function fallbackOf(record: MemberRecord | undefined, { members, hold, isRejected, lastGood }: Rollout): Revision | undefined {
+  const isProven = record?.servedRevision === undefined ? hold !== "all" && members.some(hasServedSpec) : hasServedSpec(record);
+  return isProven && !isRejected ? undefined : lastGood(record);
 }
 
 /**

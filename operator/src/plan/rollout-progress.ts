@@ -1,5 +1,6 @@
 /** Follows the members that a rollout has reached, and fails it when one of them misses the deadline. */
 import type { DesiredCluster } from "../api/resolve.js";
+import { cannotStartOutdated, hasServedSpec } from "./last-good.js";
 import {
   VIEW_FRESH_MS,
   diskLossOf,
@@ -24,11 +25,13 @@ interface ProgressInput {
 
 /** Returns the next state. A member that has no good revision to return to has no deadline either. */
 export function trackProgress(input: ProgressInput, before: RolloutState): RolloutState {
-  const { members, lastGood, observed, desired } = input;
+  const { members, lastGood, observed, desired, now } = input;
   const { generation, suspend } = desired;
   const revertible = members.filter((record) => lastGood(record) !== undefined);
   if (revertible.length === 0 || suspend) return { updating: {} };
-  if (before.failure?.generation === generation) return { updating: {}, failure: before.failure };
+  // If the last good revision no longer starts, only the spec's can bring a member back, so it is tried again.
+  const isHeld = before.failure?.generation === generation && !members.some((each) => cannotStartOutdated(each, now));
+  if (isHeld) return { updating: {}, failure: before.failure };
   const isProven = members.some(hasServedSpec);
   const updating = Object.fromEntries(
     revertible.flatMap((record) => {
@@ -36,7 +39,7 @@ export function trackProgress(input: ProgressInput, before: RolloutState): Rollo
       // The pod tells it too, in case the state was lost.
       const isReached = name in before.updating || (runsSpec(record) && (servedRevision !== undefined || !isProven));
       if (!isReached || hasServedSpec(record)) return [];
-      if (isExcused(record)) return [[name, null] as const];
+      if (lacksNodeOrDisk(record)) return [[name, null] as const];
       const hasBegun = runsSpec(record) || refusal !== undefined;
       return [[name, before.updating[name] ?? (hasBegun ? observed.wallMs : null)] as const];
     }),
@@ -49,12 +52,8 @@ function runsSpec({ podRevision, process }: MemberRecord): boolean {
   return podRevision !== undefined && podRevision.outdated === undefined && process.kind !== "stopping";
 }
 
-function hasServedSpec({ servedRevision }: MemberRecord): boolean {
-  return servedRevision !== undefined && servedRevision.outdated === undefined;
-}
-
-/** Whether no revision could serve, for lack of the member's node or disk. */
-function isExcused(record: MemberRecord): boolean {
+/** In that case, no revision could serve. */
+function lacksNodeOrDisk(record: MemberRecord): boolean {
   const isCordonedOff = record.nodeConflict?.cause === "cordoned" && record.process.kind === "pending";
   return isCordonedOff || hostLossOf(record) !== undefined || diskLossOf(record) !== undefined;
 }
@@ -70,7 +69,7 @@ function failureOf(
   const crashingMs = runsSpec(record) && process.kind === "exited" ? now - process.failingSinceMs : 0;
   const elapsedMs = Math.max(crashingMs, observed.wallMs - (sinceWallMs ?? observed.wallMs));
   const { progressDeadlineMs: deadlineMs } = desired;
-  if (deadlineMs === 0 || elapsedMs < deadlineMs || isExcused(record) || isOpeningData(record, now)) return undefined;
+  if (deadlineMs === 0 || elapsedMs < deadlineMs || lacksNodeOrDisk(record) || isOpeningData(record, now)) return undefined;
   if (process.kind === "running" ? !isPodUnready(process) : process.kind === "stopping") return undefined;
   const { settings, outdated = "" } = input.lastGood(record) ?? {};
   // The last store to get an image raises the feature level when it registers, and only PD can tell.

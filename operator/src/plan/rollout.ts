@@ -115,7 +115,8 @@ function unreadyPod(members: readonly RegisteredStore[], next: RegisteredStore, 
   if (isPodUnready(next.record.process)) return undefined;
   for (const { name, process } of members.map(({ record }) => record)) {
     if (process.kind !== "running" || !isPodUnready(process) || outdatedOf(process) !== undefined) continue;
-    const why = `the rollout waits: the pod of ${name} is not ready; if it stays so, check its sidecars`;
+    const suspect = process.isReady === false ? "the store's log" : "its sidecars";
+    const why = `the rollout waits: the pod of ${name} is not ready; if it stays so, check ${suspect}`;
     return blocked(next.record.name, why, { isWaiting: now - process.sinceMs < START_GRACE_MS });
   }
   return undefined;

@@ -28,7 +28,7 @@ clusterDomain: ""
 # Full image reference for clusters that set neither version nor image. Defaults to the operator's image.
 defaultImage: ""
 
-# Namespaces to watch for RheaClusters; empty means all. If set, the operator can write, and read Secrets, only in these.
+# Namespaces to watch for RheaClusters; empty means all. If set, the operator can only read and write in these namespaces.
 # Include the tenants' namespaces that hold RheaKeyspaces.
 watchNamespaces: []
 

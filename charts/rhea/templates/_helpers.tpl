@@ -138,6 +138,21 @@ annotations:
   verbs: [create, patch]
 {{- end -}}
 
+{{/* Granted within a watched namespace, so "namespaces" means only that one. */}}
+{{- define "rhea.finalizerBindingRules" -}}
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [get]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [rolebindings]
+  resourceNames: [{{ include "rhea.clusterWideName" . }}]
+  verbs: [get]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [rolebindings]
+  resourceNames: [{{ include "rhea.clusterWideName" . }}-finalizers]
+  verbs: [get, create, patch, delete]
+{{- end -}}
+
 {{/* Read access to cluster-scoped resources, and the right to add gateways to one binding. */}}
 {{- define "rhea.clusterWideRules" -}}
 - apiGroups: [""]

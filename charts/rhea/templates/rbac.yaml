@@ -45,67 +45,20 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: {{ include "rhea.clusterWideName" . }}-token-review
-{{- if and .Values.watchNamespaces (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
-{{- $name := printf "%s-finalizers" (include "rhea.clusterWideName" .) }}
+{{- if .Values.watchNamespaces }}
 ---
-# Deleting a namespace deletes the Role in it, before the operator has removed its finalizers there.
+# Deleting a namespace deletes the Role in it, before the operator has removed its finalizers there. So the operator
+# binds this role in each watched namespace, with a finalizer. It is never bound cluster-wide.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ $name }}
+  name: {{ include "rhea.clusterWideName" . }}-finalizers
   {{- include "rhea.metadata" (list $) | nindent 2 }}
 rules:
   - apiGroups: [rheakv.io]
     resources: [rheaclusters, rheakeyspaces, rheadata]
     verbs: [get, list, watch, patch]
-  - apiGroups: [""]
-    resources: [namespaces]
-    resourceNames: {{ toJson .Values.watchNamespaces }}
-    verbs: [get]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: {{ $name }}
-  {{- include "rhea.metadata" (list $) | nindent 2 }}
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: {{ $name }}
-subjects:
-  - kind: ServiceAccount
-    name: {{ include "rhea.serviceAccountName" . }}
-    namespace: {{ include "rhea.namespace" $ }}
----
-# RBAC cannot limit a ClusterRoleBinding to some namespaces, so this policy does.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: {{ $name }}
-  {{- include "rhea.metadata" (list $) | nindent 2 }}
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    resourceRules:
-      - apiGroups: [rheakv.io]
-        apiVersions: ["*"]
-        operations: [UPDATE]
-        resources: [rheaclusters, rheakeyspaces, rheadata]
-  matchConditions:
-    - name: operator
-      expression: request.userInfo.username == "system:serviceaccount:{{ include "rhea.namespace" $ }}:{{ include "rhea.serviceAccountName" . }}"
-  validations:
-    - expression: {{ printf "request.namespace in %s" (toJson .Values.watchNamespaces) | quote }}
-      message: the operator may write only in its watchNamespaces
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: {{ $name }}
-  {{- include "rhea.metadata" (list $) | nindent 2 }}
-spec:
-  policyName: {{ $name }}
-  validationActions: [Deny]
+  {{- include "rhea.finalizerBindingRules" . | nindent 2 }}
 {{- end }}
 {{- range $namespace := .Values.watchNamespaces }}
 ---
@@ -117,6 +70,7 @@ metadata:
   {{- include "rhea.metadata" (list $) | nindent 2 }}
 rules:
   {{- include "rhea.namespacedRules" $root | nindent 2 }}
+  {{- include "rhea.finalizerBindingRules" $root | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -35,7 +35,7 @@ describe("namespaces of a restricted operator", () => {
     const asOperator = "--as=system:serviceaccount:rhea-system:rhea-operator";
     await assert.rejects(
       other.kubectl(["label", "rheacluster/demo", "a=b", asOperator]),
-      /only in its watchNamespaces/,
+      /Forbidden/,
     );
   });
 

@@ -32,6 +32,11 @@ export function operatorCommand(env: MainContext["env"]): Command {
       "ClusterRoleBinding to which gateways are added, so that they may create TokenReviews; unset: you grant that [RHEA_TOKEN_REVIEW_BINDING]",
       env["RHEA_TOKEN_REVIEW_BINDING"],
     )
+    .option(
+      "--role-binding <NAME>",
+      "the operator's RoleBinding in each watched namespace; its subjects are bound there to the ClusterRole NAME-finalizers, so that the namespace can be deleted [RHEA_ROLE_BINDING]",
+      env["RHEA_ROLE_BINDING"],
+    )
     .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")
     .option(
       "--health-address <HOST:PORT>",

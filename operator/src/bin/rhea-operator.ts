@@ -21,6 +21,7 @@ interface Options {
   readonly logLevel: LogLevel;
   readonly kubeconfig?: string;
   readonly tokenReviewBinding?: string;
+  readonly roleBinding?: string;
   readonly workers: number;
 }
 
@@ -60,6 +61,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
       clusterDomain: options.clusterDomain,
       namespace: process.env["POD_NAMESPACE"] || undefined,
       tokenReviewBinding: options.tokenReviewBinding,
+      roleBinding: options.roleBinding,
     },
     namespaces: options.watchNamespaces,
     workers: options.workers,

@@ -29,6 +29,7 @@ export interface ObjectKey {
 }
 
 export type ClusterRoleBinding = Wire<Api.V1ClusterRoleBinding>;
+export type RoleBinding = Wire<Api.V1RoleBinding>;
 export type ConfigMap = Wire<Api.V1ConfigMap>;
 export type Deployment = Wire<Api.V1Deployment>;
 /** An event of `events.k8s.io/v1`. */

@@ -72,6 +72,8 @@ export interface OperatorSettings {
   readonly namespace?: string | undefined;
   /** The ClusterRoleBinding that lets gateways create TokenReviews. Absent: an administrator grants that. */
   readonly tokenReviewBinding?: string | undefined;
+  /** The operator's RoleBinding in each watched namespace: see finalizer-binding.ts. */
+  readonly roleBinding?: string | undefined;
 }
 
 /** The dependencies of `reconcileCluster`. */

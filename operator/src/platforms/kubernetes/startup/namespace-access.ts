@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import { delay } from "../../../kube/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
 import { STORES } from "../deps.js";
+import { maintainFinalizerBinding } from "./finalizer-binding.js";
 import { releaseNamespace } from "./release-namespace.js";
 
 const RETRY_MS = 5_000;
@@ -21,6 +22,7 @@ export function whenAccessible(options: ClusterControllerOptions, controller: Cl
   const closing = new AbortController();
   const { signal } = closing;
   const failures = new Set<string>();
+  let maintaining: Promise<void> | undefined;
   const canList = async (): Promise<boolean> => {
     try {
       await kube.list(STORES, { namespace, signal }); // only the Role allows this
@@ -45,6 +47,8 @@ export function whenAccessible(options: ClusterControllerOptions, controller: Cl
       return failures.has("KUBE_FORBIDDEN");
     },
     async start() {
+      const name = options.settings.roleBinding;
+      if (name !== undefined) maintaining = maintainFinalizerBinding(options, { namespace, name }, signal);
       try {
         while (!(await canList())) await delay(scheduler, RETRY_MS, signal);
       } catch (error) {
@@ -52,9 +56,9 @@ export function whenAccessible(options: ClusterControllerOptions, controller: Cl
       }
       if (!signal.aborted) await controller.start();
     },
-    close() {
+    async close() {
       closing.abort();
-      return controller.close();
+      await Promise.all([controller.close(), maintaining]);
     },
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Lets the deletion of a watched namespace finish after the operator has lost its Role there. A controller that was
- * already running finalizes objects as usual, with the chart's cluster-wide rights to the custom resources. One that
+ * already running finalizes objects as usual, with the rights that finalizer-binding.ts keeps. One that
  * starts later cannot fill its caches, so it can only remove the finalizers.
  */
 import { RheaError } from "@rhea/common";
@@ -10,7 +10,7 @@ import type { ClusterControllerOptions } from "../controller.js";
 import { DATA_FINALIZER } from "../data/status.js";
 import { SHARED_PD_FINALIZER } from "../observe/guests-of.js";
 
-const FINALIZERS: readonly (readonly [Resource<KubeObject>, string])[] = [
+export const FINALIZERS: readonly (readonly [Resource<KubeObject>, string])[] = [
   [RESOURCES.rheaData, DATA_FINALIZER],
   [RESOURCES.rheaKeyspaces, KEYSPACE_FINALIZER],
   [RESOURCES.rheaClusters, SHARED_PD_FINALIZER],

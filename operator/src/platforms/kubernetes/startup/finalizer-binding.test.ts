@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { RESOURCES } from "../../../kube/index.js";
+import { SHARED_PD_FINALIZER } from "../observe/guests-of.js";
+import { makeFixture } from "../testing/platform-fixture.js";
+import { syncFinalizerBinding } from "./finalizer-binding.js";
+
+const CHART = { namespace: "ns", name: "operator" };
+const subjects = [{ kind: "ServiceAccount", namespace: "system", name: "operator" }];
+
+function makeNamespace() {
+  const api = makeFixture();
+  const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: CHART.name };
+  api.put(RESOURCES.roleBindings, { metadata: CHART, roleRef, subjects });
+  const sync = async (isLeader = true) => {
+    await syncFinalizerBinding({ kube: api.kube, isLeader: () => isLeader }, CHART, new AbortController().signal);
+    return api.writes.splice(0).map((write) => write.split(" ")[0]);
+  };
+  return { ...api, sync, binding: () => api.get(RESOURCES.roleBindings, "operator-finalizers") };
+}
+
+describe("the RoleBinding for finalizers", () => {
+  it("is created by the leader once there is a RheaData, for the chart's subjects", async () => {
+    const { put, sync, binding } = makeNamespace();
+    assert.deepEqual(await sync(), []);
+    put(RESOURCES.rheaData, { metadata: { namespace: "ns", name: "config" }, spec: { clusterName: "demo", prefix: "a/" } });
+    assert.deepEqual([await sync(false), await sync(), await sync()], [[], ["apply"], []]);
+    assert.deepEqual([binding()?.subjects, binding()?.metadata?.finalizers], [subjects, ["rheakv.io/permissions"]]);
+  });
+
+  it("outlasts its own deletion until the last finalizer is removed", async () => {
+    const { edit, sync, binding } = makeNamespace();
+    edit(RESOURCES.rheaClusters, "demo", { metadata: { finalizers: [SHARED_PD_FINALIZER] } });
+    assert.deepEqual(await sync(), ["apply"]);
+    edit(RESOURCES.roleBindings, "operator-finalizers", { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } });
+    assert.deepEqual(await sync(), []);
+    edit(RESOURCES.rheaClusters, "demo", { metadata: { finalizers: [] } });
+    assert.deepEqual([await sync(), binding()?.metadata?.finalizers], [["delete", "patch"], []]);
+  });
+});

@@ -52,13 +52,12 @@ function ownerPatches(objects: ClusterObjects, secrets: readonly Secret[]): read
     all
       .filter((each) => isOwned(objects, each))
       .map((each): Patch => [resource, each, { ownerReferences: otherOwners(each), ...more }]);
-  if (desired.deletionPolicy === "Retain") {
+  if (desired.deletionPolicy === "Retain" || isOrphaning(objects)) {
     return [
       ...release(RESOURCES.persistentVolumeClaims, [...claims.pd.values(), ...claims.store.values()]),
       ...release(RESOURCES.secrets, secrets, { annotations: retainedSecretAnnotations(identity) }),
     ];
   }
-  if (isOrphaning(objects)) return release(RESOURCES.persistentVolumeClaims, [...claims.pd.values()]);
   if (desired.mode !== "Reconcile" || object.metadata?.deletionTimestamp !== undefined) return [];
   return secrets
     .filter((each) => !isOwned(objects, each))

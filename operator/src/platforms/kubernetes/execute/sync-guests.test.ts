@@ -9,9 +9,11 @@ import {
   CLUSTER_ID_ANNOTATION,
   buildNetworkPolicy,
   buildStorePod,
+  caSecretName,
   guestOwner,
   labelsOf,
   ownedBy,
+  userSecretName,
 } from "../../../specs/index.js";
 import { gatherObjects } from "../observe/cluster-objects.js";
 import { CLUSTERS } from "../deps.js";
@@ -172,7 +174,7 @@ describe("a host's guests", () => {
     assert.deepEqual(await finalizers(), ["other"]);
   });
 
-  it("own its PD's objects with it, except claims that are retained or orphaned", async () => {
+  it("own its PD's objects with it, except claims and Secrets that are retained or orphaned", async () => {
     const host = makeHost();
     const CLAIMS = RESOURCES.persistentVolumeClaims;
     const ownerReferences = ownedBy(host.objects().identity);
@@ -199,7 +201,12 @@ describe("a host's guests", () => {
     host.edit(CLAIMS, "data-demo-pd-0", { metadata: { ownerReferences: [guestOwner(GUEST.metadata)] } });
     assert.deepEqual(await owners(CLAIMS, "data-demo-pd-0"), ["orders"]);
     assert.ok(host.objects().claims.pd.has("data-demo-pd-0"));
+    const secrets = [caSecretName({ name: "demo" }), userSecretName({ name: "demo" }, "app")];
+    const ofGuest = { namespace: "ns", labels: labelsOf({ name: "demo" }), ownerReferences: [guestOwner(GUEST.metadata)] };
+    for (const name of secrets) host.put(RESOURCES.secrets, { metadata: { ...ofGuest, name } });
+    for (const name of secrets) assert.deepEqual(await owners(RESOURCES.secrets, name), ["orders"]);
     host.edit(CLAIMS, "data-demo-store-0", { metadata: { ownerReferences: [] } });
+    for (const name of secrets) assert.deepEqual(await owners(RESOURCES.secrets, name), []);
     assert.deepEqual(await owners(CLAIMS, "data-demo-pd-0"), []);
   });
 

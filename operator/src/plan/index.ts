@@ -31,4 +31,4 @@ export { hasLeft } from "./store-health.js";
 export { FRESH_POLL_MS, START_GRACE_MS } from "./member-state.js";
 export { describeSlowStores } from "./slow-stores.js";
 export { mustChangeNode } from "./node-conflict.js";
-export type { ObservedRollout, Revision, RolloutState } from "./revision-state.js";
+export type { Component, ObservedRollout, Revision, RolloutState } from "./revision-state.js";

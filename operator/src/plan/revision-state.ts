@@ -1,5 +1,6 @@
 /** What a platform observes and persists for revisions.ts. */
 
+/** The two kinds of processes. */
 export type Component = "pd" | "store";
 
 /** The image and settings of a member's pod. */

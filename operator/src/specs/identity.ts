@@ -6,6 +6,7 @@ import { CLUSTER_LABEL, COMPONENT_LABEL, PORTS, serviceName } from "@rhea/common
 import { createHash } from "node:crypto";
 import { API_VERSION, KIND, type MetadataSpec } from "../api/index.js";
 import type { KubeObject, ObjectMeta } from "../kube/index.js";
+import type { Component } from "../plan/index.js";
 import { withUserMetadata } from "./user-metadata.js";
 
 export * from "@rhea/common/kubernetes";
@@ -28,8 +29,7 @@ export interface ClusterIdentity {
 
 type Named = Pick<ClusterIdentity, "name" | "pdCluster">;
 
-/** The two kinds of processes. */
-export type Component = "store" | "pd";
+export type { Component };
 
 /** Every kind of pod, as in the component label. */
 export type Workload = Component | "backup" | "gateway";

@@ -86,3 +86,4 @@ export {
   servedAnnotation,
   servedRevisionOf,
 } from "./revision.js";
+export { listOf, meets, type Requirement } from "./requirements.js";

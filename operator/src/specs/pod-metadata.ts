@@ -1,7 +1,8 @@
 /** The labels and annotations of pods. In rising precedence: defaults, commonMetadata, podTemplate, the operator's. */
 import type { MetadataSpec, PodTemplate } from "../api/index.js";
 import type { ObjectMeta, Pod } from "../kube/index.js";
-import { COMPONENT_LABEL } from "./identity.js";
+import { COMPONENT_LABEL, MEMBER_LABEL } from "./identity.js";
+import { listOf, meets } from "./requirements.js";
 import { mergeMetadata, metadataPatch, withUserMetadata, withoutKeysOf } from "./user-metadata.js";
 
 export const DEFAULT_CONTAINER_ANNOTATION = "kubectl.kubernetes.io/default-container";
@@ -15,10 +16,15 @@ const SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict";
  */
 function defaultsOf({ metadata, spec }: Pod): MetadataSpec {
   const labels = metadata?.labels ?? {};
+  const ofPeer: Readonly<Record<string, string>> = { ...labels, [MEMBER_LABEL]: "" };
   const terms = spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
   const isKeptApart = terms.some(({ topologyKey, labelSelector }) => {
     const selected = Object.entries(labelSelector?.matchLabels ?? {});
-    const selectsPeers = selected.length > 0 && selected.every(([key, value]) => labels[key] === value);
+    const requirements = [
+      ...selected.map(([key, value]) => ({ key, operator: "In", values: [value] })),
+      ...listOf(labelSelector?.matchExpressions),
+    ];
+    const selectsPeers = requirements.length > 0 && requirements.every((each) => meets(ofPeer[each.key], each));
     return topologyKey === "kubernetes.io/hostname" && selectsPeers;
   });
   const isMember = ["pd", "store"].includes(labels[COMPONENT_LABEL] ?? "");

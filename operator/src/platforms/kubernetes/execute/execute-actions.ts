@@ -11,9 +11,9 @@ import { abortsReconcile } from "./writer.js";
 /** An older observation is not acted on. */
 export const MAX_OBSERVATION_AGE_MS = 5_000;
 
-const PASSING_CODES: readonly RheaError["code"][] = ["CONF_CHANGE_BUSY", "NOT_LEADER", "UNAVAILABLE"];
+const TRANSIENT_CODES: readonly RheaError["code"][] = ["CONF_CHANGE_BUSY", "NOT_LEADER", "UNAVAILABLE"];
 /** PD's refusals of a new peer that end by themselves. They have no code of their own. */
-const PASSING_REFUSAL = /peers being added|snapshots in progress|no statistics yet/;
+const TRANSIENT_REFUSAL = /peers being added|snapshots in progress|no statistics yet/;
 
 /**
  * Executes the actions, which are independent, and continues after a failure. Starts come first, because they need no
@@ -58,7 +58,7 @@ export async function executeActions(
 /** The plan reports an outage of PD, so a single call that misses PD only waits. */
 function reportFailure(action: Action, { code, message }: Pick<RheaError, "code" | "message">): Blocked {
   const object = objectOf(action);
-  const isWaiting = isPdAction(action) && (PASSING_CODES.includes(code) || PASSING_REFUSAL.test(message));
+  const isWaiting = isPdAction(action) && (TRANSIENT_CODES.includes(code) || TRANSIENT_REFUSAL.test(message));
   if (action.kind !== "replacePeer")
     return { object, reason: `${describeStep(action)} failed: ${code}: ${message}`, isWaiting };
   const why = message.replace(/^region \d+( \([\d,]+\))?: /, "");

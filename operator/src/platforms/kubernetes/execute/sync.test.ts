@@ -433,10 +433,11 @@ describe("a bound claim that does not record its requested class", () => {
 
 describe("cluster-autoscaler's annotation", () => {
   const key = "cluster-autoscaler.kubernetes.io/safe-to-evict";
-  const apartFrom = (cluster: string) => {
+  const byExpression = (operator: string) => ({ matchExpressions: [{ key: "rheakv.io/cluster", operator, values: ["demo"] }] });
+  const apartFrom = (cluster: string, more = {}) => {
     const term = {
       topologyKey: "kubernetes.io/hostname",
-      labelSelector: { matchLabels: { "rheakv.io/cluster": cluster } },
+      labelSelector: { matchLabels: { "rheakv.io/cluster": cluster }, ...more },
     };
     return { spec: { affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } } } };
   };
@@ -444,6 +445,8 @@ describe("cluster-autoscaler's annotation", () => {
   for (const [what, podTemplate, expected] of [
     ["by default", {}, "false"],
     ["under a required anti-affinity", apartFrom("demo"), "true"],
+    ["if that has only expressions", apartFrom("demo", { matchLabels: {}, ...byExpression("In") }), "true"],
+    ["if an expression excludes the peers", apartFrom("demo", byExpression("NotIn")), "false"],
     ["if that selects another cluster", apartFrom("other"), "false"],
     ["if the template says so", { metadata: { annotations: { [key]: "true" } } }, "true"],
   ] as const) {

@@ -1,16 +1,10 @@
 import type { DesiredPod } from "../../../api/index.js";
 import type { Node, Pod } from "../../../kube/index.js";
 import type { SchedulableHost } from "../../../plan/index.js";
-import { mergeTemplate } from "../../../specs/index.js";
+import { listOf, meets, mergeTemplate, type Requirement } from "../../../specs/index.js";
 import type { Times } from "../times.js";
 
 type PodSpec = NonNullable<Pod["spec"]>;
-
-interface Requirement {
-  readonly key: string;
-  readonly operator: string;
-  readonly values?: readonly string[];
-}
 
 interface Term {
   readonly matchExpressions?: readonly Requirement[];
@@ -80,30 +74,3 @@ export function matchesTerms(given: readonly Term[] | undefined, { metadata }: N
   );
 }
 
-function meets(value: string | undefined, { operator, values }: Requirement): boolean {
-  const listed = listOf(values);
-  switch (operator) {
-    case "In":
-      return listed.some((each) => each === value);
-    case "NotIn":
-      return listed.every((each) => each !== value);
-    case "Exists":
-      return value !== undefined;
-    case "DoesNotExist":
-      return value === undefined;
-    case "Gt":
-      return Number(value) > Number(listed[0]);
-    case "Lt":
-      return Number(value) < Number(listed[0]);
-    default:
-      return false;
-  }
-}
-
-/**
- * The CRD does not validate a template. A malformed one is reported when a pod is made, and must not stop the reconcile
- * here.
- */
-function listOf<T>(list: readonly T[] | undefined): readonly T[] {
-  return Array.isArray(list) ? (list as readonly (T | null)[]).filter((item) => item !== null) : [];
-}

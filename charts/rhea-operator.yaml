@@ -2295,9 +2295,10 @@ spec:
                   progressDeadlineSeconds:
                     description: Seconds within which a store or PD member must serve
                       with a changed image or settings. Otherwise it returns to those
-                      that it last served with, and the cluster is Stalled. A member
-                      that is replaying its log is not interrupted. 0 disables the
-                      deadline. Defaults to 600.
+                      that it last served with, and the cluster is Stalled. A process
+                      that runs but is not ready may be replaying its log, so it gets
+                      at least 30 minutes; raise the deadline if a replay takes longer.
+                      0 disables the deadline. Defaults to 600.
                     format: int32
                     maximum: 86400
                     minimum: 0
@@ -4872,4 +4873,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 7618fcd97794ccadfaf7e71270b73c0a920c031104e7d3076a7e051e0b4a3420
+# checksum: 936211542c2cc913e1851044fe6a9cad5ee4f4019c04c9633990f411a821579a

@@ -33,10 +33,7 @@ describe("namespaces of a restricted operator", () => {
   it("are the only ones in which it may write", async () => {
     await other.rheaCluster("demo").apply(small);
     const asOperator = "--as=system:serviceaccount:rhea-system:rhea-operator";
-    await assert.rejects(
-      other.kubectl(["label", "rheacluster/demo", "a=b", asOperator]),
-      /Forbidden/,
-    );
+    await assert.rejects(other.kubectl(["label", "rheacluster/demo", "a=b", asOperator]), /Forbidden/);
   });
 
   it("go, and a tenant's keyspace is deleted", async () => {

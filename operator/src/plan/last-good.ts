@@ -52,7 +52,8 @@ export function hasServedSpec({ servedRevision }: MemberRecord): boolean {
 /** Whether its pod has an earlier revision that no longer starts, as when a ConfigMap of it has been pruned. */
 export function cannotStartOutdated(record: MemberRecord, now: number): boolean {
   const { process, podRevision } = record;
-  if (process.kind !== "pending" || podRevision?.outdated === undefined || hostLossOf(record) !== undefined) return false;
+  if (process.kind !== "pending" || podRevision?.outdated === undefined || hostLossOf(record) !== undefined)
+    return false;
   return process.cause !== "unschedulable" && process.cause !== "volume" && isBroken(record, now);
 }
 

@@ -31,7 +31,12 @@ function decide(stores: readonly Partial<StoreRecord>[], state: RolloutState, mo
   const { actions, revisions, blocked } = plan(seen, wanted({ image: "rhea:2", ...spec }), NOW);
   const imageOf = (action: (typeof actions)[number]) =>
     "revision" in action ? ` ${action.revision.settings["image"]}` : "";
-  return { ...revisions?.rollouts.store, served: revisions?.served, steps: actions.map((each) => describeStep(each) + imageOf(each)), reasons: blocked.map(({ reason }) => reason) };
+  return {
+    ...revisions?.rollouts.store,
+    served: revisions?.served,
+    steps: actions.map((each) => describeStep(each) + imageOf(each)),
+    reasons: blocked.map(({ reason }) => reason),
+  };
 }
 
 describe("revisions", () => {
@@ -104,7 +109,9 @@ describe("revisions", () => {
     it("of PD reach only such a store", () => {
       const pds = [pdRecord(0, member(NEW, { ...NEW, outdated: "resources" }, CRASHING))];
       const steps = (stores: Partial<StoreRecord>[], state: RolloutState) =>
-        decide(stores, state, { pds, rollouts: { pd: { state: failed }, store: { state } } }).steps.filter((step) => step.includes("store"));
+        decide(stores, state, { pds, rollouts: { pd: { state: failed }, store: { state } } }).steps.filter((step) =>
+          step.includes("store"),
+        );
       assert.deepEqual(steps([], { updating: {} }), []);
       assert.deepEqual(steps([pruned, pruned], { updating: {} }), ["restart demo-store-0"]);
       assert.deepEqual(steps([lost, pruned], { updating: { "demo-store-0": null } }), ["start demo-store-0"]);

@@ -71,7 +71,9 @@ export function reviewRevisions(given: Observed, desired: DesiredCluster, now: n
   const needsSpec = stores.some((each) => cannotStartOutdated(each, now) || each.name in ofStores.state.updating);
   const store = {
     ...ofStores,
-    hold: holdOf(ofStores.state.failure !== undefined || seen.pd.rejection !== undefined || (hasPdFailed && !needsSpec)),
+    hold: holdOf(
+      ofStores.state.failure !== undefined || seen.pd.rejection !== undefined || (hasPdFailed && !needsSpec),
+    ),
     awaitsPd: pds.some((record) => lacksImage(record, desired)),
   };
   return {
@@ -179,8 +181,12 @@ function servedRevisions(rollout: Rollout): (readonly [string, Revision])[] {
 }
 
 /** The revision of a member that is not being updated. Undefined: the spec's, which has served or is the only one. */
-function fallbackOf(record: MemberRecord | undefined, { members, hold, isRejected, lastGood }: Rollout): Revision | undefined {
-  const isProven = record?.servedRevision === undefined ? hold !== "all" && members.some(hasServedSpec) : hasServedSpec(record);
+function fallbackOf(
+  record: MemberRecord | undefined,
+  { members, hold, isRejected, lastGood }: Rollout,
+): Revision | undefined {
+  const isProven =
+    record?.servedRevision === undefined ? hold !== "all" && members.some(hasServedSpec) : hasServedSpec(record);
   return isProven && !isRejected ? undefined : lastGood(record);
 }
 

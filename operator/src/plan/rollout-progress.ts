@@ -69,7 +69,8 @@ function failureOf(
   const crashingMs = runsSpec(record) && process.kind === "exited" ? now - process.failingSinceMs : 0;
   const elapsedMs = Math.max(crashingMs, observed.wallMs - (sinceWallMs ?? observed.wallMs));
   const { progressDeadlineMs: deadlineMs } = desired;
-  if (deadlineMs === 0 || elapsedMs < deadlineMs || lacksNodeOrDisk(record) || isOpeningData(record, now)) return undefined;
+  if (deadlineMs === 0 || elapsedMs < deadlineMs || lacksNodeOrDisk(record) || isOpeningData(record, now))
+    return undefined;
   if (process.kind === "running" ? !isPodUnready(process) : process.kind === "stopping") return undefined;
   const { settings, outdated = "" } = input.lastGood(record) ?? {};
   // The last store to get an image raises the feature level when it registers, and only PD can tell.

@@ -202,7 +202,11 @@ describe("a host's guests", () => {
     assert.deepEqual(await owners(CLAIMS, "data-demo-pd-0"), ["orders"]);
     assert.ok(host.objects().claims.pd.has("data-demo-pd-0"));
     const secrets = [caSecretName({ name: "demo" }), userSecretName({ name: "demo" }, "app")];
-    const ofGuest = { namespace: "ns", labels: labelsOf({ name: "demo" }), ownerReferences: [guestOwner(GUEST.metadata)] };
+    const ofGuest = {
+      namespace: "ns",
+      labels: labelsOf({ name: "demo" }),
+      ownerReferences: [guestOwner(GUEST.metadata)],
+    };
     for (const name of secrets) host.put(RESOURCES.secrets, { metadata: { ...ofGuest, name } });
     for (const name of secrets) assert.deepEqual(await owners(RESOURCES.secrets, name), ["orders"]);
     host.edit(CLAIMS, "data-demo-store-0", { metadata: { ownerReferences: [] } });

@@ -433,7 +433,9 @@ describe("a bound claim that does not record its requested class", () => {
 
 describe("cluster-autoscaler's annotation", () => {
   const key = "cluster-autoscaler.kubernetes.io/safe-to-evict";
-  const byExpression = (operator: string) => ({ matchExpressions: [{ key: "rheakv.io/cluster", operator, values: ["demo"] }] });
+  const byExpression = (operator: string) => ({
+    matchExpressions: [{ key: "rheakv.io/cluster", operator, values: ["demo"] }],
+  });
   const apartFrom = (cluster: string, more = {}) => {
     const term = {
       topologyKey: "kubernetes.io/hostname",

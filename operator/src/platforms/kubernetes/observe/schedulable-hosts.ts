@@ -73,4 +73,3 @@ export function matchesTerms(given: readonly Term[] | undefined, { metadata }: N
     )
   );
 }
-

@@ -15,25 +15,30 @@ function makeNamespace() {
     await syncFinalizerBinding({ kube: api.kube, isLeader: () => isLeader }, CHART, new AbortController().signal);
     return api.writes.splice(0).map((write) => write.split(" ")[0]);
   };
-  return { ...api, sync, binding: () => api.get(RESOURCES.roleBindings, "operator-finalizers") };
+  return { api, sync, binding: () => api.get(RESOURCES.roleBindings, "operator-finalizers") };
 }
 
 describe("the RoleBinding for finalizers", () => {
   it("is created by the leader once there is a RheaData, for the chart's subjects", async () => {
-    const { put, sync, binding } = makeNamespace();
+    const { api, sync, binding } = makeNamespace();
     assert.deepEqual(await sync(), []);
-    put(RESOURCES.rheaData, { metadata: { namespace: "ns", name: "config" }, spec: { clusterName: "demo", prefix: "a/" } });
+    api.put(RESOURCES.rheaData, {
+      metadata: { namespace: "ns", name: "config" },
+      spec: { clusterName: "demo", prefix: "a/" },
+    });
     assert.deepEqual([await sync(false), await sync(), await sync()], [[], ["apply"], []]);
     assert.deepEqual([binding()?.subjects, binding()?.metadata?.finalizers], [subjects, ["rheakv.io/permissions"]]);
   });
 
   it("outlasts its own deletion until the last finalizer is removed", async () => {
-    const { edit, sync, binding } = makeNamespace();
-    edit(RESOURCES.rheaClusters, "demo", { metadata: { finalizers: [SHARED_PD_FINALIZER] } });
+    const { api, sync, binding } = makeNamespace();
+    api.edit(RESOURCES.rheaClusters, "demo", { metadata: { finalizers: [SHARED_PD_FINALIZER] } });
     assert.deepEqual(await sync(), ["apply"]);
-    edit(RESOURCES.roleBindings, "operator-finalizers", { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } });
+    api.edit(RESOURCES.roleBindings, "operator-finalizers", {
+      metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" },
+    });
     assert.deepEqual(await sync(), []);
-    edit(RESOURCES.rheaClusters, "demo", { metadata: { finalizers: [] } });
+    api.edit(RESOURCES.rheaClusters, "demo", { metadata: { finalizers: [] } });
     assert.deepEqual([await sync(), binding()?.metadata?.finalizers], [["delete", "patch"], []]);
   });
 });

@@ -47,7 +47,8 @@ export async function syncFinalizerBinding(deps: Deps, chart: ChartBinding, sign
   const live = await kube.find(RESOURCES.roleBindings, key, { signal });
   if (await hasFinalizers(deps, chart.namespace, signal)) {
     if (live?.metadata?.deletionTimestamp !== undefined) return;
-    const { metadata: { uid } = {}, subjects = [] } = (await kube.find(RESOURCES.roleBindings, chart, { signal })) ?? {};
+    const { metadata: { uid } = {}, subjects = [] } =
+      (await kube.find(RESOURCES.roleBindings, chart, { signal })) ?? {};
     if (uid === undefined) throw new RheaError("KUBE_NOT_FOUND", `RoleBinding ${chart.name} does not exist`);
     const owner = { apiVersion: "rbac.authorization.k8s.io/v1", kind: "RoleBinding", name: chart.name, uid };
     const wanted: RoleBinding = {

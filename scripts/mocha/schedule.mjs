@@ -19,6 +19,7 @@ const NEEDS_REGISTRY = [
   "e2e/packages.test.ts",
   "e2e/release.test.ts",
   "e2e/releases.test.ts",
+  "e2e/standby.test.ts",
   "e2e/toolchains/toolchains.test.ts",
   "e2e/upgrade.test.ts",
 ];

@@ -143,6 +143,13 @@ describe("rollout over the stores", () => {
     assert.deepEqual(actionsOf(seen(2_000_000)), ["restart demo-store-0"]);
   });
 
+  it("stays stalled while a crashing store runs for a moment", () => {
+    const away = { state: "disconnected", heartbeatMsAgo: 40_000, evictLeadersMsLeft: 50_000 } as const;
+    const process = { kind: "running", sinceMs: NOW - 500, isReady: false, failingSinceMs: NOW - 30_000 } as const;
+    const { conditions } = plan(observed(stores([{ process }, away], [{ process: OLD }], [{}])), wanted(), NOW).status;
+    assert.match(conditions.find(({ type }) => type === "Stalled")?.message ?? "", /rollout stalled: it has crashed/);
+  });
+
   it("restarts the broken one first when the settings change again, though it is unwell", () => {
     const broken = { state: "disconnected", heartbeatMsAgo: 30_000 } as const;
     const seen = observed(stores([{ process: noImage("image v2 -> v3") }, broken], [{ process: OLD }], [{}]));

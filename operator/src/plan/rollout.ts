@@ -13,7 +13,7 @@
  */
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { isResponsive, isMember, isServing, isUnused, type Context } from "./store-health.js";
-import { START_GRACE_MS, isPodUnready, isRestarting, outdatedOf } from "./member-state.js";
+import { START_GRACE_MS, isBroken, isPodUnready, isRestarting, outdatedOf } from "./member-state.js";
 import { cannotReturn } from "./node-conflict.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
@@ -201,6 +201,12 @@ function reportStall({ record, health }: RegisteredStore, remaining: number, now
     case "live":
       return blocked(name, `its peers are catching up${more}`, { isWaiting: true });
     default:
+      // Otherwise Stalled would clear for a moment with each restart of a crash loop.
+      if (record.process.kind === "running" && isBroken(record, now))
+        return blocked(
+          name,
+          `rollout stalled: it has crashed, and is starting again${more}; revert or fix the settings`,
+        );
       return blocked(name, `it is starting with its new settings${more}`, { isWaiting: true });
   }
 }

@@ -2297,7 +2297,7 @@ spec:
                       with a changed image or settings. Otherwise it returns to those
                       that it last served with, and the cluster is Stalled. A process
                       that runs but is not ready may be replaying its log, so it gets
-                      at least 30 minutes; raise the deadline if a replay takes longer.
+                      30 minutes, after which it counts as hung and may be restarted.
                       0 disables the deadline. Defaults to 600.
                     format: int32
                     maximum: 86400
@@ -4873,4 +4873,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 936211542c2cc913e1851044fe6a9cad5ee4f4019c04c9633990f411a821579a
+# checksum: 5e5a423902ba4710ca75df93d898b6ecd3a6ebb69f3ba09ac62e8dc5674bc87c

@@ -257,7 +257,7 @@ export interface FailoverSpec {
 
 /** RolloutSpec controls rolling restarts. */
 export interface RolloutSpec {
-  /** Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets at least 30 minutes; raise the deadline if a replay takes longer. 0 disables the deadline. Defaults to 600. */
+  /** Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. 0 disables the deadline. Defaults to 600. */
   readonly progressDeadlineSeconds?: number;
 }
 
@@ -2847,7 +2847,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "object",
           "properties": {
             "progressDeadlineSeconds": {
-              "description": "Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets at least 30 minutes; raise the deadline if a replay takes longer. 0 disables the deadline. Defaults to 600.",
+              "description": "Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. 0 disables the deadline. Defaults to 600.",
               "type": "integer",
               "format": "int32",
               "minimum": 0,

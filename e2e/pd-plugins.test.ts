@@ -40,11 +40,14 @@ describe("plugins of a real PD", function () {
     const regionId = (await admin.regions()).routes[0]?.region?.regionId ?? 0;
     await admin.addOperation({ kind: "split", regionId, splitKey: "m" });
     await until("a leader on each store at home", async () => (await leaders()).join() === "1,1", 60_000);
-    const metrics = await metricsOf(pd.status);
-    assert.match(metrics, /^rhea_pd_operations_total\{kind="plugin-bring-home",state="succeeded"\} [1-9]/m);
-    assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="late",failure="threw"\} [1-9]/m);
-    assert.match(metrics, /^rhea_pd_plugin_failures_total\{part="unsafe",failure="refused"\} [1-9]/m);
-    assert.doesNotMatch(metrics, /kind="plugin-unsafe"/);
+    // The bad checker is asked only about a region that has no operation, and whose cooldown has ended.
+    for (const sample of [
+      /^rhea_pd_operations_total\{kind="plugin-bring-home",state="succeeded"\} [1-9]/m,
+      /^rhea_pd_plugin_failures_total\{part="late",failure="threw"\} [1-9]/m,
+      /^rhea_pd_plugin_failures_total\{part="unsafe",failure="refused"\} [1-9]/m,
+    ])
+      await until(sample.source, async () => sample.test(await metricsOf(pd.status)), 60_000);
+    assert.doesNotMatch(await metricsOf(pd.status), /kind="plugin-unsafe"/);
   });
 
   it("stop the start when one cannot be loaded", async () => {

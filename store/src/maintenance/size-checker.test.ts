@@ -78,10 +78,19 @@ describe("measuring a region", () => {
     }
   });
 
-  it("limits the scans of a small region under overwrites, but finds it emptied at once", async () => {
+  it("does not rescan a small region whenever it is written, and has its exact size within a minute", async () => {
+    const subject = await filled(8_000, 10);
+    let count = 0;
+    assert.equal(await walksIn(subject, 20_000, () => put(subject, `new${count++}`, "v")), 0);
+    assert.equal(await walksIn(subject, 60_000), 1);
+    assert.equal(subject.internal.size.keys, 8_020);
+  });
+
+  it("does not wait to rescan a small region that has grown by an eighth, or was emptied", async () => {
     const subject = await filled(16, 400_000);
-    // 6 MiB cost 18 ms.
-    assert.ok((await walksIn(subject, 20_000, () => put(subject, "a", "v"))) <= 12);
+    for (const key of ["a", "b", "c"]) await put(subject, key, "v".repeat(400_000));
+    await subject.env.time.advance(1_000);
+    assert.equal(subject.internal.size.keys, 19);
     await execute(subject, { kind: CommandKind.CMD_DELETE_RANGE });
     await subject.env.time.advance(1_000);
     assert.deepEqual([subject.internal.size.bytes, subject.internal.size.keys], [0, 0]);

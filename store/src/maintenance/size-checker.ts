@@ -16,6 +16,13 @@ const SLICE_ROWS = 512;
 const BEGIN_COST_MS = 0.3;
 /** The estimated time that each kind of scan may take per second. */
 const BUDGET_MS: Record<ScanKind, number> = { urgent: 200, routine: 10, sampling: 200 };
+/**
+ * After a scan, the next routine one waits this many times as long as it took. Most writes change a size by little, and
+ * one that moves the sample by an eighth makes the scan urgent.
+ */
+const RESCAN = { waitRatio: 2_000, maxWaitMs: 60_000 } as const;
+
+const costMsOf = ({ keys, bytes }: Extent): number => BEGIN_COST_MS + scanCostMs(keys, bytes);
 
 export class SizeChecker {
   /** PD's split threshold; infinite until PD has sent its configuration. */
@@ -23,6 +30,8 @@ export class SizeChecker {
   readonly #env: StoreEnvironment;
   /** Regions that need a scan, oldest first. */
   readonly #due = new Set<Region>();
+  /** The monotonic time before which a region gets no routine scan. */
+  readonly #rescanAtMs = new WeakMap<Region, number>();
   readonly #creditMs = { ...BUDGET_MS };
   readonly #running = new Set<ScanKind>();
   #isClosed = false;
@@ -69,11 +78,13 @@ export class SizeChecker {
         if (this.#creditMs[kind] <= 0 || region.context.overlay.isBehind) return;
         if (size.dueScan === undefined || state !== "live" || fault !== undefined) this.#due.delete(region);
         if (size.dueScan !== kind || !this.#isSteady(region)) continue;
+        if (kind === "routine" && clock.monotonicMs() < (this.#rescanAtMs.get(region) ?? 0)) continue;
         // Requeue at the back, even if the scan fails.
         this.#due.delete(region);
         this.#due.add(region);
-        const { keys, bytes } = await this.#scan(region, maybeYield);
-        this.#creditMs[kind] -= BEGIN_COST_MS + scanCostMs(keys, bytes);
+        const costMs = costMsOf(await this.#scan(region, maybeYield));
+        this.#creditMs[kind] -= costMs;
+        this.#rescanAtMs.set(region, clock.monotonicMs() + Math.min(RESCAN.waitRatio * costMs, RESCAN.maxWaitMs));
       }
     } finally {
       this.#running.delete(kind);

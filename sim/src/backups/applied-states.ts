@@ -52,8 +52,8 @@ export class AppliedStates {
     this.#observed.add(region);
     this.#observeKeys(region.context.overlay);
     const advance = region.advance.bind(region);
-    region.advance = (index, term) => {
-      advance(index, term);
+    region.advance = (entry, change) => {
+      advance(entry, change);
       this.#record(region);
     };
   }

@@ -105,7 +105,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "writesUntracked",
-    file: "store/src/region/write-revision.ts",
+    file: "store/src/region/apply/write-revision.ts",
     find: "tracked?.add(key)",
     replace: "envelope && tracked?.add(key)",
     breaks: "an incremental backup lacks deletes",

@@ -1,7 +1,7 @@
 /** Mutants of region merges, which merge simulations look for. */
 import type { Mutant } from "./mutant.js";
 
-const APPLY = "store/src/region/apply.ts";
+const APPLY = "store/src/region/apply/standalone.ts";
 
 export const MERGE_MUTANTS: readonly Mutant[] = [
   {

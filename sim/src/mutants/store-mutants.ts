@@ -20,7 +20,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
         replace: "if (this.#region === undefined) {",
       },
       {
-        file: "store/src/region/apply.ts",
+        file: "store/src/region/apply/read-entry.ts",
         find: "outOfRangeKey: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),",
         replace: "outOfRangeKey: undefined,",
       },

@@ -72,7 +72,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: "mergeDropsIntents",
     file: "store/src/region/merge/commit-merge.ts",
-    find: "target.intents.include(source.intents, source.descriptor);",
+    find: "state.intents.include(source.intents, source.descriptor);",
     replace: "",
     breaks: "a merged region does not know its source's locked keys",
     caughtWithin: 100,

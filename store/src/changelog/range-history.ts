@@ -77,7 +77,7 @@ function gapsOf({ range, recording }: Side): HistoryGap[] {
 function newestOf(segments: readonly KeyedSegment[]): Segment[] {
   const ended = segments.map((segment, at) => {
     const next = segments.find(({ keys }, later) => later > at && overlaps(keys, segment.keys));
-    return { segment, timestamp: next?.fromStamp ?? Number.MAX_VALUE };
+    return { segment, timestamp: next?.fromTimestamp ?? Number.MAX_VALUE };
   });
   // The sort is stable, so each key's segments stay in order, and what is cut off is the beginning of its history.
   ended.sort((a, b) => a.timestamp - b.timestamp);
@@ -92,7 +92,7 @@ function segmentsOf({ range, recording, shiftMs }: Side, step: number): KeyedSeg
     return {
       ...segment,
       keys: intersection(keys, range),
-      fromStamp: segment.fromStamp + shiftMs,
+      fromTimestamp: segment.fromTimestamp + shiftMs,
       previousFrom: Math.max(segment.previousFrom ?? 0, previousFrom),
     };
   });

@@ -103,13 +103,13 @@ export class ChangesInstaller {
     const segments = this.#before.map(({ log, start, end, previousFrom }): Segment => ({
       logId: log.id,
       fromStep: log.start.step,
-      fromStamp: timestamp,
+      fromTimestamp: timestamp,
       keys: { start, end },
       previousFrom,
     }));
     this.recording = {
       ...lease,
-      segments: [...segments, { logId: this.#log.id, fromStep: from.step, fromStamp: timestamp }],
+      segments: [...segments, { logId: this.#log.id, fromStep: from.step, fromTimestamp: timestamp }],
     };
   }
 

@@ -151,7 +151,7 @@ async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<St
       intentCount: intents?.holders.size ?? 0,
       appliedIndex: applied.index,
       bytes: applied.approximateSize,
-      rows: rowsHere(descriptor, applied.stamp),
+      rows: rowsHere(descriptor, applied.timestamp),
       keyspaceRows: () => keyspaceRowsInEngine(kv.snapshot(), descriptor),
     }));
   const retained = (await loadRetained(kv)).map(
@@ -165,7 +165,7 @@ async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<St
       isWhole: isWhole || place !== "engine",
       rows:
         place === "engine"
-          ? rowsHere(descriptor, applied.stamp)
+          ? rowsHere(descriptor, applied.timestamp)
           : () => rowsInFiles(nodeDisk, `${retainedDirectory}/${id}`),
       keyspaceRows: () =>
         place === "engine"

@@ -204,7 +204,7 @@ describe("the expiry index", () => {
       await putEach(old, ["t"], () => 1);
       await settled(old.env, old.engine.close());
       const state = old.internal.applyState();
-      old.kv.plant(applyStateKey(REGION), encodeApplyState({ ...state, earliestExpiry: state.stamp + 2_500 }));
+      old.kv.plant(applyStateKey(REGION), encodeApplyState({ ...state, earliestExpiry: state.timestamp + 2_500 }));
       const subject =
         through === "a snapshot"
           ? await installInNewStore(await open(old))

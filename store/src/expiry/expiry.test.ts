@@ -196,7 +196,7 @@ describe("commands of feature level 4", () => {
     const poison = Buffer.from([8, CMD_PUT_LIST, 82, 16, 10, 1, 120, 32, ...Array<number>(11).fill(0x80), 0]);
     const { epoch } = subject.region.descriptor;
     const data = encodeEntry({
-      stamp: 5,
+      timestamp: 5,
       ...epoch,
       featureLevel: 3,
       commands: [Command.encode(command).finish(), poison],

@@ -10,6 +10,9 @@ import {
   encodeApplyState,
   withChecksum,
   encodeRegionRecord,
+  decodeJsonRecord,
+  decodeRegionJson,
+  encodeRegionJson,
 } from "./region-record.js";
 import { decodeEnvelope, encodeEnvelope } from "./value-envelope.js";
 
@@ -65,7 +68,7 @@ describe("local records", () => {
 
   it("come back as they were written", () => {
     assert.deepEqual(decodeRegionRecord(encodeRegionRecord(record)), record);
-    const state = { index: 2 ** 52, term: 3, revision: 4, stamp: 5, approximateSize: 6.5, approximateKeys: 7 };
+    const state = { index: 2 ** 52, term: 3, revision: 4, timestamp: 5, approximateSize: 6.5, approximateKeys: 7 };
     for (const expiry of [{}, { earliestExpiry: 8 }]) {
       for (const size of [{}, { sizeState: "exact" }, { sizeState: "guess" }] as const) {
         const whole = { ...state, ...expiry, ...size };
@@ -74,9 +77,17 @@ describe("local records", () => {
     }
   });
 
+  it("keep their stored field names", () => {
+    const fields = { mergeState: { attempt: 1 }, applied: { timestamp: 2 }, segments: [{ fromTimestamp: 3 }] };
+    const record = encodeRegionJson(fields);
+    const stored = { bond: { attempt: 1 }, applied: { stamp: 2 }, segments: [{ fromStamp: 3 }] };
+    assert.deepEqual(decodeJsonRecord(record, "record"), stored);
+    assert.deepEqual(decodeRegionJson(record, "record"), fields);
+  });
+
   it("read the size states of earlier releases, and do not take a size error for one", () => {
     const stored = (...size: number[]) => withChecksum(Buffer.from(Float64Array.of(1, 2, 3, 4, 5, 6, ...size).buffer));
-    const state = { index: 1, term: 2, revision: 3, stamp: 4, approximateSize: 5, approximateKeys: 6 };
+    const state = { index: 1, term: 2, revision: 3, timestamp: 4, approximateSize: 5, approximateKeys: 6 };
     assert.deepEqual(decodeApplyState(stored(0, 0)), state);
     for (const [index, sizeState] of ["exact", "changed", "guess"].entries())
       assert.deepEqual(decodeApplyState(stored(index, -1)), { ...state, sizeState });
@@ -105,19 +116,19 @@ describe("command result", () => {
 describe("entry payload", () => {
   it("carries the commands' bytes unchanged and refuses an unknown version", () => {
     const commands = [Buffer.from([1, 2, 3]), Buffer.from([])];
-    const entry = encodeEntry({ stamp: 2 ** 45, version: 2, confVer: 3, featureLevel: 1, commands });
+    const entry = encodeEntry({ timestamp: 2 ** 45, version: 2, confVer: 3, featureLevel: 1, commands });
     const payload = decodeEntry(entry, 9);
     assert.deepEqual(
       payload.commands.map((bytes) => [...bytes]),
       commands.map((bytes) => [...bytes]),
     );
-    assert.equal(payload.stamp, 2 ** 45);
+    assert.equal(payload.timestamp, 2 ** 45);
     entry[0] = 3;
     assert.throws(() => decodeEntry(entry, 9), { code: "VERSION_UNSUPPORTED" });
   });
 
   it("of a feature level is refused by a build that does not speak it, also by those that only look at the version", () => {
-    const entry = (featureLevel: number) => encodeEntry({ stamp: 1, version: 1, confVer: 1, featureLevel });
+    const entry = (featureLevel: number) => encodeEntry({ timestamp: 1, version: 1, confVer: 1, featureLevel });
     assert.equal(entry(1)[0], 1);
     assert.notEqual(entry(2)[0], 1);
     assert.equal(decodeEntry(entry(FEATURE_LEVEL), 9).featureLevel, FEATURE_LEVEL);

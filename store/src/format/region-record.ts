@@ -13,8 +13,8 @@ const VERSION = 1;
 const VERSION_WITH_FLOOR = 2;
 
 /**
- * The stored description of a region's local replica. Except for `descriptor` it is plain JSON, so all field names,
- * including nested ones, are part of the stored format.
+ * The stored description of a region's local replica. Except for `descriptor` it is JSON, so all field names, including
+ * nested ones, are part of the stored format. To rename one, add it to {@link STORED_NAMES}.
  */
 export interface RegionRecord {
   readonly descriptor: RegionDescriptor;
@@ -30,8 +30,8 @@ export interface RegionRecord {
   readonly halfDeletedAt?: number | undefined;
   /** Absent: nobody watches the region. */
   readonly recording?: Recording | undefined;
-  /** The merge state, if a merge is in progress. The field name is part of the stored format. */
-  readonly bond?: MergeState | undefined;
+  /** Absent unless a merge is in progress. */
+  readonly mergeState?: MergeState | undefined;
   /** Absent in a cluster that has never had or been a standby. */
   readonly fence?: RegionFence | undefined;
 }
@@ -65,8 +65,8 @@ export interface HistoryGap extends KeyRange {
 export interface Segment {
   readonly logId: number;
   readonly fromStep: number;
-  /** The timestamp at which it began, on the region's replicated clock. The field name is stored. */
-  readonly fromStamp: number;
+  /** The timestamp at which it began, on the region's replicated clock. */
+  readonly fromTimestamp: number;
   /**
    * Only for a segment from before a merge: the keys that it covers, and the step from which it has previous values.
    * Absent: all keys.
@@ -100,8 +100,8 @@ export interface ApplyState {
   readonly term: number;
   /** Writes so far, over all keys. */
   readonly revision: number;
-  /** The last applied timestamp on the region's replicated clock, in ms. Snapshots store this field name. */
-  readonly stamp: number;
+  /** The last applied timestamp on the region's replicated clock, in ms. */
+  readonly timestamp: number;
   readonly approximateSize: number;
   readonly approximateKeys: number;
   /**
@@ -114,21 +114,43 @@ export interface ApplyState {
   readonly sequenceFloor?: number | undefined;
 }
 
+/** The fields that are stored under another name, at any depth. */
+const STORED_NAMES = new Map([
+  ["mergeState", "bond"],
+  ["timestamp", "stamp"],
+  ["fromTimestamp", "fromStamp"],
+]);
+const FIELD_NAMES = new Map([...STORED_NAMES].map(([field, stored]) => [stored, field]));
+
+function renamed(value: unknown, names: ReadonlyMap<string, string>): unknown {
+  if (Array.isArray(value)) return value.map((item) => renamed(item, names));
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, item]) => [names.get(name) ?? name, renamed(item, names)]),
+  );
+}
+
+/** Encodes a JSON record that holds any of the types above: a region's record, a manifest, or that of retained data. */
+export const encodeRegionJson = (value: unknown): Buffer => encodeJsonRecord(renamed(value, STORED_NAMES));
+
+export const decodeRegionJson = (bytes: Buffer, what: string): unknown =>
+  renamed(decodeJsonRecord(bytes, what), FIELD_NAMES);
+
 export function encodeRegionRecord({ descriptor, ...rest }: RegionRecord): Buffer {
-  return encodeJsonRecord({ region: descriptorToBase64(descriptor), ...rest });
+  return encodeRegionJson({ region: descriptorToBase64(descriptor), ...rest });
 }
 
 /** Decodes a region's record. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeRegionRecord(bytes: Buffer): RegionRecord {
-  const { region, ...rest } = decodeJsonRecord(bytes, "region record") as Omit<RegionRecord, "descriptor"> & {
+  const { region, ...rest } = decodeRegionJson(bytes, "region record") as Omit<RegionRecord, "descriptor"> & {
     region: string;
   };
   return { ...rest, descriptor: descriptorFromBase64(region) };
 }
 
 /**
- * `index | term | revision | stamp | size | keys | [earliest expiry] | [size state | SAMPLED] | [sequence floor]`, all
- * little-endian f64. The version byte announces the floor, and the remaining length identifies the other optional
+ * `index | term | revision | timestamp | size | keys | [earliest expiry] | [size state | SAMPLED] | [sequence floor]`,
+ * all little-endian f64. The version byte announces the floor, and the remaining length identifies the other optional
  * parts.
  */
 export function encodeApplyState(state: ApplyState): Buffer {
@@ -138,7 +160,7 @@ export function encodeApplyState(state: ApplyState): Buffer {
   bytes.writeDoubleLE(state.index, 0);
   bytes.writeDoubleLE(state.term, 8);
   bytes.writeDoubleLE(state.revision, 16);
-  bytes.writeDoubleLE(state.stamp, 24);
+  bytes.writeDoubleLE(state.timestamp, 24);
   bytes.writeDoubleLE(state.approximateSize, 32);
   bytes.writeDoubleLE(state.approximateKeys, 40);
   if (earliestExpiry !== undefined) bytes.writeDoubleLE(earliestExpiry, 48);
@@ -161,7 +183,7 @@ export function decodeApplyState(sealedBytes: Buffer): ApplyState {
     index: bytes.readDoubleLE(0),
     term: bytes.readDoubleLE(8),
     revision: bytes.readDoubleLE(16),
-    stamp: bytes.readDoubleLE(24),
+    timestamp: bytes.readDoubleLE(24),
     approximateSize: bytes.readDoubleLE(32),
     approximateKeys: bytes.readDoubleLE(40),
     ...((bytes.length === 56 || bytes.length === 72) && { earliestExpiry: bytes.readDoubleLE(48) }),

@@ -7,7 +7,7 @@ import { decodeApplyState, decodeRegionRecord, type RegionRecord } from "../form
 import type { KvEngine } from "../kv/engine.js";
 import { missingMergeTombstone } from "../merge/merges.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
-import type { StoredRegion } from "../region/region.js";
+import type { StoredRegion } from "../region/replicated-state.js";
 import { reasonOf, type Findings } from "./findings.js";
 
 /** What the log has of a group. */

@@ -10,6 +10,7 @@ import type { CommittedEntry } from "@rhea/raft";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { RangeIndex } from "../base/range-index.js";
 import type { KeyspaceCommands, Region, RegionKeyspaces } from "../region/region.js";
+import { finishEntry } from "../region/apply/outcome.js";
 import { CallCounters } from "./call-counters.js";
 import { ProposerSink, RegionGroup } from "./region-group.js";
 
@@ -56,17 +57,15 @@ export class HostedKeyspaces implements RegionKeyspaces {
   }
 
   /**
-   * Applies an entry's commands. If it returns a promise, the next entry must wait for it. The rows and the applied
-   * index are published in one synchronous step, so that a crash keeps both or neither. A region that is merging or
+   * Applies an entry's commands. If it returns a promise, the next entry must wait for it. A region that is merging or
    * holds no keyspace drops the commands; that depends only on replicated state, so all replicas agree.
    */
-  apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined {
+  apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): void | Promise<void> {
     const { regionId, descriptor, mergeState } = region;
     if (mergeState !== undefined || keyspaceAt(descriptor.start, descriptor.end) === undefined) {
       const refusal = new RheaError("PROPOSAL_DROPPED", `region ${regionId} is no keyspace's at present`);
-      for (const { pending } of commands) pending?.sink.error(pending.id, refusal);
-      region.advance(entry.index, entry.term);
-      return undefined;
+      const respond = (): void => commands.forEach(({ pending }) => pending?.sink.error(pending.id, refusal));
+      return finishEntry(region, entry, { respond });
     }
     this.reconcile(region);
     const hosted = this.#hosted.get(region);
@@ -79,9 +78,10 @@ export class HostedKeyspaces implements RegionKeyspaces {
     }));
     return replica.apply(committed, region.time.timestamp, () => {
       if (region.state === "destroyed") return;
-      group.publish(replica.state);
-      region.advance(entry.index, entry.term);
-      group.announceCommit();
+      void finishEntry(region, entry, {
+        change: (state) => group.publish(state, replica.state),
+        respond: () => group.announceCommit(),
+      });
     });
   }
 

@@ -6,6 +6,7 @@ import { KEYSPACES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
 import type { PrefetchPriority } from "../kv/engine.js";
 import type { Region } from "../region/region.js";
+import type { ReplicatedState } from "../region/replicated-state.js";
 import type { ReplySink } from "../region/reply-sink.js";
 import { EntryRows } from "./entry-rows.js";
 
@@ -188,14 +189,12 @@ export class RegionGroup implements Group, Rows {
 
   /**
    * Gives the engine the rows of an entry, as the region's next revision. `size` is the keyspace's size including them.
-   * Call it in the same synchronous step as `region.advance`, so that a crash keeps both the rows and the applied
-   * index, or neither.
    */
-  publish(size: { readonly bytes: number; readonly rowCount: number }): void {
+  publish(state: ReplicatedState, size: { readonly bytes: number; readonly rowCount: number }): void {
     const { context, load } = this.#region;
     if (this.#pending.count === 0) return;
     this.#pending.publish();
-    this.#region.revision++;
+    state.revision++;
     this.#pending.track(this.#region.changedKeys, this.#region.revision);
     load.wrote(this.#pending.count, this.#pending.bytes);
     this.#region.size.setExact({ bytes: size.bytes, keys: size.rowCount });

@@ -23,7 +23,7 @@ describe("what two regions held, after their merge", function () {
   ] as const) {
     it(`expires neither early nor late, and never comes back, where the time of region ${ahead} is an hour ahead @slow`, async () => {
       const stores = await new VirtualStores().begin("m");
-      stores.replica(ahead, 1).time.advance(stores.replica(behind, 1).time.now() + HOUR_MS, true);
+      stores.replica(ahead, 1).beginEntry(stores.replica(behind, 1).time.now() + HOUR_MS, true);
       const lock = (key: string, who: number): CommandInit => ({
         kind: CommandKind.CMD_LOCK,
         key: bytes(key),
@@ -128,8 +128,8 @@ describe("what two regions held, after their merge", function () {
     assert.deepEqual(values, ["later", "later", "later", "listed"]);
     await stores.verify(2);
     assert.equal(stores.replica(2, 4).sessions.tableCount, 2);
-    const { time } = stores.replica(2, 4);
-    time.advance(time.now() + HOUR_MS, true);
+    const replica = stores.replica(2, 4);
+    replica.beginEntry(replica.time.now() + HOUR_MS, true);
     await stores.time.advance(3_000);
     assert.equal(stores.replica(2, 1).sessions.tableCount, 1);
     await refused(stores.execute(2, list(2, "p")), "SESSION_EXPIRED");

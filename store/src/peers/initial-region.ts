@@ -5,7 +5,7 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import { EMPTY_CONF_STATE } from "@rhea/raft/core";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import type { StoredRegion } from "../region/region.js";
+import type { StoredRegion } from "../region/replicated-state.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import type { InitialRegion } from "../base/api.js";
@@ -35,7 +35,14 @@ export function initialState(initial: InitialRegion, storeId: number): StoredReg
       logStarted: false,
       awaitingSnapshot: false,
     },
-    applied: { index: FIRST_INDEX, term: FIRST_TERM, revision: 0, stamp: 0, approximateSize: 0, approximateKeys: 0 },
+    applied: {
+      index: FIRST_INDEX,
+      term: FIRST_TERM,
+      revision: 0,
+      timestamp: 0,
+      approximateSize: 0,
+      approximateKeys: 0,
+    },
     sessions: new RegionSessions(),
   };
 }
@@ -44,7 +51,7 @@ export function initialState(initial: InitialRegion, storeId: number): StoredReg
 export function awaitingState(descriptor: RegionDescriptor, peerId: number): StoredRegion {
   return {
     record: { descriptor, peerId, confState: EMPTY_CONF_STATE, logStarted: true, awaitingSnapshot: true },
-    applied: { index: 0, term: 0, revision: 0, stamp: 0, approximateSize: 0, approximateKeys: 0 },
+    applied: { index: 0, term: 0, revision: 0, timestamp: 0, approximateSize: 0, approximateKeys: 0 },
     sessions: new RegionSessions(),
   };
 }

@@ -9,7 +9,7 @@ import { REGION_RANGE, applyStateKey, clientIdOfKey, sessionRange } from "../for
 import { decodeApplyState, decodeRegionRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
-import type { StoredRegion } from "../region/region.js";
+import type { StoredRegion } from "../region/replicated-state.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
 import { loadIntents } from "../region/transactions/intent-index.js";
 

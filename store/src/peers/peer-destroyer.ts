@@ -207,7 +207,7 @@ export class PeerDestroyer {
     } else {
       await this.#store.host().destroyGroup(region.regionId, { confVer, version });
     }
-    if (retainedEpoch !== undefined) region.setDescriptor({ ...region.descriptor, epoch: retainedEpoch });
+    if (retainedEpoch !== undefined) region.overrideDescriptor({ ...region.descriptor, epoch: retainedEpoch });
     await this.forget(region, wasLive ? "own" : isInstalling ? "installed" : "none");
   }
 

@@ -7,7 +7,8 @@ import { Command, CommandKind } from "@rhea/proto";
 import type { GroupLog as WholeLog } from "@rhea/raft";
 import { decodeEntry } from "../format/entry.js";
 import type { MarkerCheck } from "../overlay/batch-markers.js";
-import type { Region, StoredRegion } from "../region/region.js";
+import type { Region } from "../region/region.js";
+import type { StoredRegion } from "../region/replicated-state.js";
 import type { RegionFault } from "../base/api.js";
 
 /** What is examined of a group's log. */

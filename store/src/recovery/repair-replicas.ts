@@ -49,8 +49,7 @@ async function finish(region: Region, wanted: RegionDescriptor, counters: Repair
   const stored = region.stored();
   const { start, end } = wanted;
   const epoch = { ...descriptor.epoch, version: descriptor.epoch.version + VERSION_MARGIN };
-  region.setMergeState(undefined);
-  region.setDescriptor({ ...descriptor, start, end, epoch });
+  region.overrideDescriptor({ ...descriptor, start, end, epoch }, { endsMerge: true });
   for (const range of subtractRanges(descriptor, [wanted])) {
     const record = { ...stored.record, descriptor: { ...descriptor, ...range } };
     region.context.retain({ ...stored, record }, "a forced recovery found a newer region for this range");

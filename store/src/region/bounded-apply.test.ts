@@ -14,6 +14,7 @@ import {
   settled,
   type Subject,
 } from "../testing/test-engine.js";
+import type { RegionSessions } from "../sessions/region-sessions.js";
 import { RegionTime } from "./region-time.js";
 
 const exchange = ({ env }: Subject, client: number, value = "new") => ({
@@ -98,7 +99,8 @@ describe("what a region remembers of its clients", () => {
 
   it("goes to the next batch unencoded, so that the batch can take its time", async () => {
     const { internal } = await open();
-    internal.sessions.takeDirty = () => new Map([["client", () => assert.fail("it was encoded at once")]]);
+    (internal.sessions as RegionSessions).takeDirty = () =>
+      new Map([["client", () => assert.fail("it was encoded at once")]]);
     const records = new Map<string, unknown>();
     internal.collect((key, record) => records.set(key, record));
     assert.equal(typeof records.get(sessionKey(internal.regionId, "client")), "function");
@@ -117,9 +119,9 @@ describe("what a region remembers of its clients", () => {
     let nowMs = 0;
     const time = new RegionTime({ monotonicMs: () => nowMs, wallMs: () => 0 }, 1_000);
     while (nowMs < 500) {
-      const stamp = time.now();
+      const timestamp = time.now();
       nowMs += 5;
-      time.advance(stamp, true);
+      time.advance(timestamp, true);
     }
     assert.equal(time.now(), 1_500);
   });

@@ -14,7 +14,8 @@ import { decodeEnvelope } from "../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvRange } from "../kv/engine.js";
 import { MIN_SAMPLES, totalOf } from "../overlay/key-sample.js";
 import type { Region } from "./region.js";
-import { writeRevision } from "./write-revision.js";
+import type { StateChange } from "./apply/outcome.js";
+import { writeRevision } from "./apply/write-revision.js";
 
 /** Above this size, even a few rows are not an ordinary write. */
 const FEW_BYTES = 256 << 10;
@@ -24,16 +25,13 @@ const SLICE_ROWS = 512;
 /** A scan that takes this long is charged to its user. */
 const SLOW_MS = 50;
 
-/**
- * Resolves to a function that publishes the deletion as the next revision. Call it synchronously with advancing the
- * applied index. Throws CORRUPTION.
- */
+/** Resolves to the change that publishes the deletion as the next revision. Throws CORRUPTION. */
 export async function deleteRange(
   region: Region,
   { key, endKey }: Command,
   user: number,
   onSlowWork: (ms: number) => void,
-): Promise<() => void> {
+): Promise<StateChange> {
   const { env, overlay, limits, featureLevel, rangeDeletions, tombstones } = region.context;
   const userKeys = { start: toLatin1(key), end: toLatin1(endKey) };
   const range = namespaceRange(DATA, userKeys.start, userKeys.end);
@@ -54,12 +52,12 @@ export async function deleteRange(
   if (few !== undefined) {
     for (const row of few) before?.add(row);
     const rows = few.map((row) => ({ key: row.key, envelope: undefined }));
-    return () => {
+    return (state) => {
       // A state loaded from disk or a snapshot may already lack rows that its next entry deletes, so backups need the
       // whole range.
       const { changedKeys, revision } = region;
       const isFirstTracked = changedKeys.history(revision).fromRevision === revision;
-      writeRevision(region, rows);
+      writeRevision(region, state, rows);
       if (isFirstTracked) changedKeys.begin(revision + 1)?.addRange(range);
     };
   }
@@ -87,9 +85,9 @@ export async function deleteRange(
     }
     region.isAheadOfRevision = true;
   });
-  return () => {
+  return (state) => {
     region.isAheadOfRevision = false;
-    region.revision++;
+    state.revision++;
     region.changedKeys.begin(region.revision)?.addRange(range);
   };
 }

@@ -112,7 +112,7 @@ describe("an entry with a key that its region does not own", () => {
     const { epoch } = region.descriptor;
     for (const command of commands) {
       const bytes = [Command.encode(command).finish()];
-      const data = encodeEntry({ stamp: 1, ...epoch, featureLevel: entryLevel, commands: bytes });
+      const data = encodeEntry({ timestamp: 1, ...epoch, featureLevel: entryLevel, commands: bytes });
       internal.node?.apply({ data });
     }
     await env.time.settle();

@@ -25,12 +25,11 @@ import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } 
 const SLICE_ROWS = 512;
 
 /** A region's state in an engine snapshot. */
-export interface ReplicatedState {
+export interface StoredState {
   readonly descriptor: RegionDescriptor;
   readonly confState: ConfState;
   readonly applied: ApplyState;
-  /** The merge state, under its stored name. */
-  readonly bond?: MergeState | undefined;
+  readonly mergeState?: MergeState | undefined;
   readonly fence?: RegionFence | undefined;
   /** Where its sessions lie in the engine. */
   readonly sessions: KvRange;
@@ -39,7 +38,7 @@ export interface ReplicatedState {
 }
 
 /** A state with the engine snapshot that holds it, to be closed by whoever has it. */
-export interface PinnedState extends ReplicatedState {
+export interface PinnedState extends StoredState {
   readonly snapshot: KvSnapshot;
 }
 
@@ -71,11 +70,11 @@ export async function pinState({ context, regionId }: PinnedRegion): Promise<Pin
     if (record === undefined || state === undefined) {
       throw new InvariantError(`region ${regionId}: no records in the engine after a flush`);
     }
-    const { descriptor, confState, recording, bond, fence } = decodeRegionRecord(record);
+    const { descriptor, confState, recording, mergeState, fence } = decodeRegionRecord(record);
     const applied = decodeApplyState(state);
     // Nothing was awaited, so both snapshots show the same state.
     const snapshot = context.kv.snapshot([LOCAL_RANGE, ...rowRanges(descriptor)]);
-    return { descriptor, confState, recording, bond, fence, applied, sessions: sessionRange(regionId), snapshot };
+    return { descriptor, confState, recording, mergeState, fence, applied, sessions: sessionRange(regionId), snapshot };
   } finally {
     void records.close();
   }
@@ -87,7 +86,7 @@ export async function pinState({ context, regionId }: PinnedRegion): Promise<Pin
  */
 export async function* slicesOf(
   snapshot: KvSnapshot,
-  { descriptor: { start, end }, sessions }: Pick<ReplicatedState, "descriptor" | "sessions">,
+  { descriptor: { start, end }, sessions }: Pick<StoredState, "descriptor" | "sessions">,
 ): AsyncGenerator<RowSlice> {
   const sections = USER_NAMESPACES.map((section) => ({ place: section, range: namespaceRange(section, start, end) }));
   for (const { place: section, range } of [...sections, { place: "sessions" as const, range: sessions }]) {

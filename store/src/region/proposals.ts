@@ -195,7 +195,7 @@ export class ProposalQueue implements BatchTask {
     context.procedures = region.context.procedures.calledBy(pending);
     try {
       const data = encodeEntry({
-        stamp: context.timestamp,
+        timestamp: context.timestamp,
         ...context.epoch,
         featureLevel,
         commands: pending.map(({ bytes }) => bytes),

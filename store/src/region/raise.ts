@@ -11,41 +11,41 @@ import { inSlices } from "../kv/engine.js";
 import { decodeSequence, encodeSequence } from "./commands/decision.js";
 import { decodeRaise } from "./commands/raise.js";
 import type { Region } from "./region.js";
-import { writeRevision, type Row } from "./write-revision.js";
+import type { StateChange } from "./apply/outcome.js";
+import { writeRevision, type Row } from "./apply/write-revision.js";
 
 const SLICE_ROWS = 512;
 
 const saturatingAdd = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
 
 /**
- * Reads what the command needs, and changes nothing. Call the returned function synchronously with advancing the
- * applied index. The margins are added only if the command raises the revision, so a repeated command does not add them
- * twice. Throws CORRUPTION.
+ * Reads what the command needs, and changes nothing. The margins are added only if the command raises the revision, so
+ * a repeated command does not add them twice. Throws CORRUPTION.
  */
-export async function prepareRaise(region: Region, command: Command): Promise<() => void> {
+export async function prepareRaise(region: Region, command: Command): Promise<StateChange> {
   const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = decodeRaise(command);
   if (revision <= region.revision) {
-    return () => {
+    return (state) => {
       if (sequenceFloor <= region.sequenceFloor) return;
-      region.sequenceFloor = sequenceFloor;
+      state.sequenceFloor = sequenceFloor;
       // Backups detect changes by the revision.
-      writeRevision(region, []);
+      writeRevision(region, state, []);
     };
   }
   const rows = sequenceMargin === 0 ? [] : await advancedSequences(region, sequenceMargin);
   const record = keyspaceMargin === 0 ? undefined : await raisedKeyspaceRecord(region, keyspaceMargin);
   if (record !== undefined) rows.push(record);
-  return () => {
+  return (state) => {
     const { keyspaces } = region.context;
     region.changes.discard();
     // A forced recovery ends with a raise. This tells a standby's agent that the rows are no longer those it wrote.
     if (region.fence?.mode === FenceMode.FENCE_MIRROR)
-      region.setFence({ ...region.fence, mode: FenceMode.FENCE_CLOSED });
+      state.setFence({ ...region.fence, mode: FenceMode.FENCE_CLOSED });
     // Reloading the keyspace also ends its open watches, whose clients may have seen lost events.
     if (record !== undefined) keyspaces.forget(region);
-    writeRevision(region, rows);
-    region.revision = revision;
-    region.sequenceFloor = Math.max(sequenceFloor, saturatingAdd(region.sequenceFloor, sequenceMargin));
+    writeRevision(region, state, rows);
+    state.revision = revision;
+    state.sequenceFloor = Math.max(sequenceFloor, saturatingAdd(region.sequenceFloor, sequenceMargin));
     keyspaces.reconcile(region);
   };
 }

@@ -3,7 +3,8 @@ import { InvariantError, RheaError } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import type { CommittedConfChange, CommittedEntry, ConfState, PeerInfo, StateMachine } from "@rhea/raft";
 import { FORCED_CONF_VERSIONS } from "../format/descriptor.js";
-import { applyEntries } from "./apply.js";
+import { applyEntries } from "./apply/apply.js";
+import { NO_CHANGE, finishEntry } from "./apply/outcome.js";
 import { notLeaderError, peerError } from "./epoch-errors.js";
 import type { Region } from "./region.js";
 import { ProposedEntry } from "./reply-sink.js";
@@ -73,7 +74,7 @@ function validateConfChange(region: Region, change: CommittedConfChange): boolea
       if (present !== undefined) return present.storeId === peer.storeId;
       return !peers.some(({ storeId }) => storeId === peer.storeId);
     });
-  if (!isValid) region.advance(change.index, change.term);
+  if (!isValid) void finishEntry(region, { index: change.index, term: change.term }, NO_CHANGE);
   else pending.set(region, change);
   return isValid;
 }
@@ -94,11 +95,18 @@ function takeConfiguration(region: Region, confState: ConfState, peers: readonly
   const members = peers.map(({ peerId, storeId }) => ({ peerId, storeId, role: roleOf(confState, peerId) }));
   // A split assigns the child's peer IDs by position, so all replicas must list the peers in the same order.
   members.sort((a, b) => a.peerId - b.peerId);
-  region.setDescriptor({ ...descriptor, epoch: { confVer, version }, peers: members }, confState);
-  region.membersSinceMs = region.context.env.clock.monotonicMs();
-  region.advance(index, change.term);
-  region.context.onChanged(region);
-  if (!members.some(({ peerId }) => peerId === region.peerId)) region.context.destroyRemoved(region);
+  void finishEntry(
+    region,
+    { index, term: change.term },
+    {
+      change: (state) => state.setDescriptor({ ...descriptor, epoch: { confVer, version }, peers: members }, confState),
+      respond: () => {
+        region.membersSinceMs = region.context.env.clock.monotonicMs();
+        region.context.onChanged(region);
+        if (!members.some(({ peerId }) => peerId === region.peerId)) region.context.destroyRemoved(region);
+      },
+    },
+  );
 }
 
 function roleOf(confState: ConfState, peerId: number): PeerRole {

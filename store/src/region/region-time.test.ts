@@ -7,11 +7,12 @@ const HOUR_MS = 3_600_000;
 const PUT = { kind: CommandKind.CMD_PUT, key: bytes("k"), value: bytes("v") };
 
 /** An entry of another leader. */
-const stamped = ({ region }: Subject, stamp: number) =>
-  encodeEntry({ stamp, ...region.descriptor.epoch, commands: [] });
+const stamped = ({ region }: Subject, timestamp: number) =>
+  encodeEntry({ timestamp, ...region.descriptor.epoch, commands: [] });
 
 /**
- * Has the peer win an election, and write before it has applied what the last leader left. Gives the stamp after that.
+ * Has the peer win an election, and write before it has applied what the last leader left. Gives the timestamp after
+ * that.
  */
 async function writeAtElection(subject: Subject, inheritedStamp: number): Promise<number> {
   const write = subject.region.execute(PUT);
@@ -36,20 +37,20 @@ describe("region time never runs ahead of real time", () => {
   it("when a restarted leader has stamped no higher than before, and this peer counted on", async () => {
     const subject = await open();
     await put(subject, "k", "v");
-    const { timestamp: stamp } = subject.internal.time;
+    const { timestamp } = subject.internal.time;
     await subject.env.time.advance(5_000);
-    subject.raft.elect(REGION, [stamped(subject, stamp)]);
+    subject.raft.elect(REGION, [stamped(subject, timestamp)]);
     await subject.env.time.advance(10);
     await put(subject, "k", "v");
-    assert.equal(subject.internal.time.timestamp, stamp + 10);
+    assert.equal(subject.internal.time.timestamp, timestamp + 10);
   });
 
   it("when a new leader that counted on has not applied a restarted one's timestamp yet", async () => {
     const subject = await open();
     await put(subject, "k", "v");
-    const { timestamp: stamp } = subject.internal.time;
+    const { timestamp } = subject.internal.time;
     await subject.env.time.advance(5_000);
-    assert.equal(await writeAtElection(subject, stamp + 1), stamp + 1);
+    assert.equal(await writeAtElection(subject, timestamp + 1), timestamp + 1);
   });
 
   it("when a new leader has not applied the region's first timestamp yet, and its wall clock is ahead", async () => {
@@ -61,12 +62,12 @@ describe("region time never runs ahead of real time", () => {
   it("and goes on from the last timestamp after a restart", async () => {
     const before = await open();
     await put(before, "k", "v");
-    const { timestamp: stamp } = before.internal.time;
+    const { timestamp } = before.internal.time;
     before.env.time.wallOffsetMs += HOUR_MS;
     const subject = await restart(before);
     await subject.env.time.advance(10);
     await put(subject, "k", "v");
-    assert.equal(subject.internal.time.timestamp, stamp + 10);
+    assert.equal(subject.internal.time.timestamp, timestamp + 10);
   });
 });
 
@@ -91,7 +92,7 @@ describe("commands that wait for a new leader to catch up", () => {
 
   it("do not go into the log under an epoch that they were not checked for", async () => {
     const { env, region, internal, write } = await hold();
-    internal.setDescriptor({ ...region.descriptor, epoch: { ...region.descriptor.epoch, confVer: 9 } });
+    internal.overrideDescriptor({ ...region.descriptor, epoch: { ...region.descriptor.epoch, confVer: 9 } });
     region.execute(PUT).catch(() => undefined);
     await refused(env.time.finish(write, 200), "PROPOSAL_DROPPED");
   });

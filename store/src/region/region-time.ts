@@ -9,6 +9,8 @@
  */
 import type { Clock } from "@rhea/common";
 
+export type ReadonlyRegionTime = Omit<RegionTime, "advance">;
+
 /** One region's time on one replica. Timestamps are Unix-like milliseconds. */
 export class RegionTime {
   readonly #clock: Clock;

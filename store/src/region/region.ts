@@ -24,7 +24,7 @@ import type { ApplyState, RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { KeySample } from "../overlay/key-sample.js";
 import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
-import type { RegionSessions } from "../sessions/region-sessions.js";
+import type { ReadonlySessions } from "../sessions/region-sessions.js";
 import type { RangeTombstones } from "../tombstones/range-tombstones.js";
 import type { PinnedStates } from "./verify/pinned-states.js";
 import { notServedError } from "./epoch-errors.js";
@@ -35,21 +35,16 @@ import { SharedProposal } from "./shared-proposal.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RecentWrites } from "./snapshot-reads/recent-writes.js";
-import { RegionTime } from "./region-time.js";
+import type { ReadonlyRegionTime } from "./region-time.js";
+import { ReplicatedState, type StoredRegion } from "./replicated-state.js";
 import type { PendingCommand } from "./reply-sink.js";
 import type { RegionView, StoreView } from "./view.js";
-import { IntentIndex } from "./transactions/intent-index.js";
+import { IntentIndex, type ReadonlyIntents } from "./transactions/intent-index.js";
 import { Reservations } from "./transactions/reservations.js";
 import { IntentWaitQueue } from "./transactions/wait-queue.js";
 
-/** What a region starts from: its stored records. */
-export interface StoredRegion {
-  readonly record: RegionRecord;
-  readonly applied: ApplyState;
-  readonly sessions: RegionSessions;
-  /** Default: the region has none. */
-  readonly intents?: IntentIndex;
-}
+/** What is kept with the rows of a peer that has ended. */
+export type RetainedRegion = Pick<StoredRegion, "record" | "applied"> & { readonly sessions: ReadonlySessions };
 
 /** A child region that a split creates on this store. */
 export interface ChildPlan {
@@ -83,7 +78,7 @@ export type KeyspaceCommands = readonly {
 /** The store's keyspaces as its regions see them. */
 export interface RegionKeyspaces {
   /** Applies an entry of a keyspace's commands, and sets the applied index. */
-  apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined;
+  apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): void | Promise<void>;
   /** Unloads the region's keyspace, before its rows are replaced. */
   forget(region: Region): void;
   /** Loads its keyspace from the rows, unless it is loaded. */
@@ -119,7 +114,7 @@ export interface RegionContext extends StoreView {
    * Retains data that no local region owns any more. Persisted with the next batch. `reason` is a clause for
    * `rheactl kept`.
    */
-  retain(stored: StoredRegion, reason: string): void;
+  retain(stored: RetainedRegion, reason: string): void;
   /** Resolves when the range has no data of former regions and no hidden rows. Call it before writing there. */
   evacuateRange(range: KeyRange): Promise<void>;
   /** This peer is no member any more: destroys it once the members can do without its vote. */
@@ -140,7 +135,21 @@ export interface RegionContext extends StoreView {
   onSnapshotApplied(range: KeyRange): void;
 }
 
-/** A region's peer. Only applied entries, snapshots and forced recovery change its replicated state. */
+/** What a peer derives from its stored records besides the replicated state, and may differ from other replicas in. */
+interface LocalState {
+  readonly changes: RegionChanges;
+  readonly expiries: ExpiryHint;
+  /** Invariant: durableIndex <= appliedIndex. */
+  durableIndex: number;
+  logStarted: boolean;
+  isRecordDirty: boolean;
+  isRecordDurable: boolean;
+}
+
+/**
+ * A region's peer. Its replicated state is read-only here: an entry changes it through {@link Region.advance}, and a
+ * snapshot through {@link Region.replaceState}. The fields are this peer's own.
+ */
 export class Region implements RegionView, OverlayParticipant {
   readonly context: RegionContext;
   readonly regionId: number;
@@ -159,15 +168,6 @@ export class Region implements RegionView, OverlayParticipant {
   readonly changedKeys: ChangedKeys;
   /** Proposals that renew the lease under which changes are recorded for watches. */
   readonly renewals: RegionView["renewals"];
-  changes: RegionChanges;
-  time: RegionTime;
-  expiries: ExpiryHint;
-  sessions: RegionSessions;
-  intents: IntentIndex;
-  /** Writes so far; replicated. */
-  revision: number;
-  /** Where a sequence without a row starts; replicated. */
-  sequenceFloor: number;
   state: RegionState;
   node: RaftNode | undefined;
   /** Why this peer has failed. */
@@ -182,95 +182,110 @@ export class Region implements RegionView, OverlayParticipant {
   /** When this peer began to lead or its members changed last, monotonic ms. */
   membersSinceMs: number;
   readonly #clockAdvance: SharedProposal;
-  #descriptor: RegionDescriptor;
-  #mergeState: MergeState | undefined;
-  #fence: RegionFence | undefined;
-  #isListed: boolean;
-  #confState: ConfState;
-  #appliedIndex: number;
-  #appliedTerm: number;
-  /** Invariant: durableIndex <= appliedIndex. */
-  #durableIndex: number;
-  #logStarted: boolean;
-  #isRecordDirty = false;
-  #isRecordDurable = true;
+  #replicated: ReplicatedState;
+  #local: LocalState;
 
   constructor(context: RegionContext, stored: StoredRegion) {
     const { record, applied } = stored;
     this.context = context;
     this.regionId = record.descriptor.regionId;
     this.peerId = record.peerId;
-    this.#descriptor = record.descriptor;
-    this.#mergeState = record.bond;
-    this.#fence = record.fence;
-    this.#isListed = lists(record.descriptor, this.peerId);
-    this.#confState = record.confState;
-    this.#logStarted = record.logStarted;
     this.state = record.awaitingSnapshot ? "awaiting" : "live";
-    this.#appliedIndex = applied.index;
-    this.#appliedTerm = applied.term;
-    this.#durableIndex = applied.index;
-    this.revision = applied.revision;
-    this.sequenceFloor = applied.sequenceFloor ?? 0;
-    this.time = new RegionTime(context.env.clock, applied.stamp);
-    this.size = new RegionSize(context.sample, () => this.#descriptor, applied);
-    this.sessions = stored.sessions;
-    this.intents = stored.intents ?? new IntentIndex();
+    this.#replicated = new ReplicatedState(this, stored);
+    this.#local = this.#localStateOf(stored);
     this.unfinished = unfinishedIn(stored);
+    this.size = new RegionSize(context.sample, () => this.descriptor, applied);
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
     this.changedKeys = new ChangedKeys(context.trackingBudget);
     this.#clockAdvance = new SharedProposal(this.proposals);
     this.renewals = { plain: new SharedProposal(this.proposals), withPrevious: new SharedProposal(this.proposals) };
-    this.changes = new RegionChanges(this, record.recording);
-    this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.membersSinceMs = context.env.clock.monotonicMs();
+  }
+
+  #localStateOf({ record, applied }: StoredRegion): LocalState {
+    return {
+      changes: new RegionChanges(this, record.recording),
+      expiries: new ExpiryHint(applied.earliestExpiry),
+      durableIndex: applied.index,
+      logStarted: record.logStarted,
+      isRecordDirty: false,
+      isRecordDurable: true,
+    };
   }
 
   /** Replaced on a change, never mutated: sweep cursors and the proposal queue compare it or its epoch by identity. */
   get descriptor(): RegionDescriptor {
-    return this.#descriptor;
+    return this.#replicated.descriptor;
   }
 
   get confState(): ConfState {
-    return this.#confState;
+    return this.#replicated.confState;
   }
 
-  /** Set while the region is part of a merge; replicated. */
+  /** Set while the region is part of a merge. */
   get mergeState(): MergeState | undefined {
-    return this.#mergeState;
+    return this.#replicated.mergeState;
+  }
+
+  /** Replaced on a change, never mutated. */
+  get fence(): RegionFence | undefined {
+    return this.#replicated.fence;
+  }
+
+  get appliedIndex(): number {
+    return this.#replicated.appliedIndex;
+  }
+
+  get appliedTerm(): number {
+    return this.#replicated.appliedTerm;
+  }
+
+  get revision(): number {
+    return this.#replicated.revision;
+  }
+
+  get sequenceFloor(): number {
+    return this.#replicated.sequenceFloor;
+  }
+
+  get time(): ReadonlyRegionTime {
+    return this.#replicated.time;
+  }
+
+  get sessions(): ReadonlySessions {
+    return this.#replicated.sessions;
+  }
+
+  get intents(): ReadonlyIntents {
+    return this.#replicated.intents;
+  }
+
+  get changes(): RegionChanges {
+    return this.#local.changes;
+  }
+
+  get expiries(): ExpiryHint {
+    return this.#local.expiries;
+  }
+
+  get durableIndex(): number {
+    return this.#local.durableIndex;
   }
 
   /** Whether it is the source of a merge, and serves nothing. */
   get isFrozen(): boolean {
-    return this.#mergeState?.state === "frozen";
-  }
-
-  /** Replicated. Replaced on a change, never mutated. */
-  get fence(): RegionFence | undefined {
-    return this.#fence;
+    return this.mergeState?.state === "frozen";
   }
 
   /** Whether its cluster is not the primary, so that it serves no client. */
   get isFenced(): boolean {
-    return this.#fence !== undefined && this.#fence.mode !== FenceMode.FENCE_OPEN;
-  }
-
-  get appliedIndex(): number {
-    return this.#appliedIndex;
-  }
-
-  get appliedTerm(): number {
-    return this.#appliedTerm;
-  }
-
-  get durableIndex(): number {
-    return this.#durableIndex;
+    return this.fence !== undefined && this.fence.mode !== FenceMode.FENCE_OPEN;
   }
 
   /** Whether this peer has applied its own removal: it only votes now, for members that have not. */
   get hasLeft(): boolean {
-    return this.state === "live" && !this.#isListed;
+    return this.state === "live" && !this.descriptor.peers.some(({ peerId }) => peerId === this.peerId);
   }
 
   /** Whether data are partly gone: nobody may read them. */
@@ -283,7 +298,7 @@ export class Region implements RegionView, OverlayParticipant {
    * merges and delete data.
    */
   get isRecordDurable(): boolean {
-    return this.#isRecordDurable;
+    return this.#local.isRecordDurable;
   }
 
   get isLeader(): boolean {
@@ -292,11 +307,11 @@ export class Region implements RegionView, OverlayParticipant {
 
   /** Whether this peer leads, but has yet to apply the entry that began its term. */
   get isCatchingUp(): boolean {
-    return this.isLeader && this.#appliedTerm < (this.node?.term ?? 0);
+    return this.isLeader && this.appliedTerm < (this.node?.term ?? 0);
   }
 
   get leader(): { readonly peerId: number; readonly storeId: number } | undefined {
-    const peer = this.#descriptor.peers.find(({ peerId }) => peerId === this.leaderId);
+    const peer = this.descriptor.peers.find(({ peerId }) => peerId === this.leaderId);
     return peer === undefined ? undefined : { peerId: peer.peerId, storeId: peer.storeId };
   }
 
@@ -311,83 +326,62 @@ export class Region implements RegionView, OverlayParticipant {
     return this.#clockAdvance.run({ kind: CommandKind.CMD_NOOP });
   }
 
-  /**
-   * Counts an entry as applied. Throws InvariantError if it is not the next one. Call it in the same synchronous step
-   * as `writeRevision`, so that a crash keeps both the rows and the index, or neither.
-   */
-  advance(index: number, term: number): void {
-    if (index !== this.#appliedIndex + 1) {
-      throw new InvariantError(`region ${this.regionId}: entry ${index} after applied ${this.#appliedIndex}`);
+  /** Takes the timestamp of the entry that is about to be applied. `isOwn`: it was proposed here. */
+  beginEntry(timestamp: number, isOwn: boolean): void {
+    this.#replicated.time.advance(timestamp, isOwn);
+  }
+
+  /** Runs an entry's change and counts the entry as applied. Throws InvariantError if it is not the next one. */
+  advance({ index, term }: Pick<CommittedEntry, "index" | "term">, change?: (state: ReplicatedState) => void): void {
+    const state = this.#replicated;
+    if (index !== state.appliedIndex + 1) {
+      throw new InvariantError(`region ${this.regionId}: entry ${index} after applied ${state.appliedIndex}`);
     }
-    if (term !== this.#appliedTerm) this.proposals.resume();
-    this.#appliedIndex = index;
-    this.#appliedTerm = term;
+    change?.(state);
+    if (term !== state.appliedTerm) this.proposals.resume();
+    state.appliedIndex = index;
+    state.appliedTerm = term;
     this.unfinished = undefined;
     this.changes.endEntry();
     this.proposals.onApplied();
     // The overlay waits for the log before it writes a batch, so the group's log record is durable before this flag.
-    if (!this.#logStarted) {
-      this.#logStarted = true;
-      this.#isRecordDirty = true;
-    }
+    if (!this.#local.logStarted) this.#local.logStarted = this.#local.isRecordDirty = true;
     if (this.state !== "destroyed") this.context.overlay.markDirty(this);
   }
 
-  /** Takes a new range, epoch or member list; stored with the next batch. */
-  setDescriptor(descriptor: RegionDescriptor, confState: ConfState = this.#confState): void {
-    this.#descriptor = descriptor;
-    this.#isListed = lists(descriptor, this.peerId);
-    this.#confState = confState;
-    this.context.ranges.touch();
-    this.markRecordDirty();
+  /**
+   * Changes the descriptor outside the log. That is safe only where no other replica must agree: before a peer's first
+   * snapshot, after its destruction, or in a forced recovery.
+   */
+  overrideDescriptor(descriptor: RegionDescriptor, { endsMerge = false } = {}): void {
+    if (endsMerge) this.#replicated.setMergeState(undefined);
+    this.#replicated.setDescriptor(descriptor);
   }
 
-  /** Stored with the next batch. */
-  setMergeState(mergeState: MergeState | undefined): void {
-    this.#mergeState = mergeState;
-    this.context.ranges.touch();
-    this.markRecordDirty();
-  }
-
-  /** Stored with the next batch. */
-  setFence(fence: RegionFence | undefined): void {
-    this.#fence = fence;
-    this.markRecordDirty();
+  /** Ends the source of a committed merge. Its blocked requests fail now, and are retried at the target. */
+  onAbsorbed(): void {
+    this.state = "destroyed";
+    this.#replicated.intents = new IntentIndex();
+    this.intentWaits.wake();
   }
 
   /** Stores the region's record with the next batch. */
   markRecordDirty(): void {
-    this.#isRecordDirty = true;
-    this.#isRecordDurable = false;
+    this.#local.isRecordDirty = true;
+    this.#local.isRecordDurable = false;
     this.context.overlay.markDirty(this);
     this.context.overlay.requestFlush();
   }
 
   /** Takes the state of an installed snapshot, which is durable already. */
   replaceState(stored: StoredRegion): void {
-    const { record, applied } = stored;
+    const { applied } = stored;
     this.watchWaits.wakeAll();
-    this.changes = new RegionChanges(this, record.recording);
-    this.#descriptor = record.descriptor;
-    this.#mergeState = record.bond;
-    this.#fence = record.fence;
-    this.#isListed = lists(record.descriptor, this.peerId);
-    this.#confState = record.confState;
-    this.#logStarted = record.logStarted;
-    this.#appliedIndex = applied.index;
-    this.#appliedTerm = applied.term;
-    this.#durableIndex = applied.index;
-    this.revision = applied.revision;
-    this.sequenceFloor = applied.sequenceFloor ?? 0;
-    this.time = new RegionTime(this.context.env.clock, applied.stamp);
-    this.size.reset({ bytes: applied.approximateSize, keys: applied.approximateKeys }, true);
-    this.expiries = new ExpiryHint(applied.earliestExpiry);
-    this.sessions = stored.sessions;
-    this.intents = stored.intents ?? new IntentIndex();
-    this.intentWaits.wake();
-    this.#isRecordDirty = false;
-    this.#isRecordDurable = true;
+    this.#replicated = new ReplicatedState(this, stored);
+    this.#local = this.#localStateOf(stored);
     this.unfinished = unfinishedIn(stored);
+    this.size.reset({ bytes: applied.approximateSize, keys: applied.approximateKeys }, true);
+    this.intentWaits.wake();
     this.changedKeys.clear(applied.revision);
     if (this.state !== "destroyed") this.state = "live";
     this.context.ranges.touch();
@@ -396,10 +390,10 @@ export class Region implements RegionView, OverlayParticipant {
 
   applyState(): ApplyState {
     return {
-      index: this.#appliedIndex,
-      term: this.#appliedTerm,
+      index: this.appliedIndex,
+      term: this.appliedTerm,
       revision: this.revision,
-      stamp: this.time.timestamp,
+      timestamp: this.time.timestamp,
       approximateSize: this.size.bytes,
       approximateKeys: this.size.keys,
       sizeState: this.context.featureLevel < SIZE_SAMPLE_LEVEL ? undefined : this.size.storedState,
@@ -410,33 +404,34 @@ export class Region implements RegionView, OverlayParticipant {
 
   record(): RegionRecord {
     return {
-      descriptor: this.#descriptor,
+      descriptor: this.descriptor,
       peerId: this.peerId,
-      confState: this.#confState,
-      logStarted: this.#logStarted,
+      confState: this.confState,
+      logStarted: this.#local.logStarted,
       awaitingSnapshot: this.state === "awaiting",
-      halfDeletedAt: this.unfinished === "deletion" ? this.#appliedIndex : undefined,
+      halfDeletedAt: this.unfinished === "deletion" ? this.appliedIndex : undefined,
       recording: this.changes.stored(),
-      bond: this.#mergeState,
-      fence: this.#fence,
+      mergeState: this.mergeState,
+      fence: this.fence,
     };
   }
 
   /** All that is stored of the peer, as it is now. */
-  stored(): StoredRegion {
-    return { record: this.record(), applied: this.applyState(), sessions: this.sessions, intents: this.intents };
+  stored(): RetainedRegion {
+    return { record: this.record(), applied: this.applyState(), sessions: this.sessions };
   }
 
   collect(put: (key: string, value: LocalRecord) => void): () => void {
-    const index = this.#appliedIndex;
+    const index = this.appliedIndex;
     this.context.onStored(this);
-    if (this.#isRecordDirty) put(regionKey(this.regionId), encodeRegionRecord(this.record()));
-    this.#isRecordDirty = false;
+    if (this.#local.isRecordDirty) put(regionKey(this.regionId), encodeRegionRecord(this.record()));
+    this.#local.isRecordDirty = false;
     put(applyStateKey(this.regionId), encodeApplyState(this.applyState()));
-    for (const [clientId, record] of this.sessions.takeDirty()) put(sessionKey(this.regionId, clientId), record);
+    for (const [clientId, record] of this.#replicated.sessions.takeDirty())
+      put(sessionKey(this.regionId, clientId), record);
     return () => {
-      this.#durableIndex = Math.max(this.#durableIndex, index);
-      if (!this.#isRecordDirty) this.#isRecordDurable = true;
+      this.#local.durableIndex = Math.max(this.#local.durableIndex, index);
+      if (!this.#local.isRecordDirty) this.#local.isRecordDurable = true;
     };
   }
 
@@ -467,8 +462,8 @@ export class Region implements RegionView, OverlayParticipant {
     try {
       // Applying anything now throws the fault, and the host ends a group whose state machine throws: others elect a
       // leader.
-      const { epoch } = this.#descriptor;
-      this.requireNode().apply({ data: encodeEntry({ stamp: this.time.timestamp, ...epoch, commands: [] }) });
+      const { epoch } = this.descriptor;
+      this.requireNode().apply({ data: encodeEntry({ timestamp: this.time.timestamp, ...epoch, commands: [] }) });
     } catch {
       // No longer the leader: nothing to give up.
     }
@@ -482,10 +477,6 @@ export class Region implements RegionView, OverlayParticipant {
     this.reservations.wakeAll();
     this.watchWaits.wakeAll();
   }
-}
-
-function lists({ peers }: RegionDescriptor, peerId: number): boolean {
-  return peers.some((peer) => peer.peerId === peerId);
 }
 
 function unfinishedIn({ record, applied }: StoredRegion): Region["unfinished"] {

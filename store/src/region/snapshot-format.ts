@@ -10,7 +10,7 @@ import type { ConfState } from "@rhea/raft";
 import type { SentChanges } from "../changelog/snapshot-changes.js";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeState } from "../format/merge-state.js";
-import { decodeJsonRecord, encodeJsonRecord, type ApplyState, type RegionFence } from "../format/region-record.js";
+import { decodeRegionJson, encodeRegionJson, type ApplyState, type RegionFence } from "../format/region-record.js";
 
 /** File names in a snapshot transfer. */
 export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
@@ -29,8 +29,7 @@ export interface SnapshotManifest {
   readonly applied: ApplyState;
   /** Whether the next entry deletes a range of which a part may be gone already: nobody reads before it is applied. */
   readonly isHalfDeleted?: boolean | undefined;
-  /** The merge state, under its stored name. */
-  readonly bond?: MergeState | undefined;
+  readonly mergeState?: MergeState | undefined;
   readonly fence?: RegionFence | undefined;
   /** Absent: the region records none. */
   readonly changes?: SentChanges | undefined;
@@ -41,12 +40,12 @@ export interface SnapshotManifest {
 }
 
 export function encodeManifest(manifest: SnapshotManifest): Buffer {
-  return encodeJsonRecord({ ...manifest, descriptor: descriptorToBase64(manifest.descriptor) });
+  return encodeRegionJson({ ...manifest, descriptor: descriptorToBase64(manifest.descriptor) });
 }
 
 /** Decodes a manifest. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeManifest(bytes: Buffer): SnapshotManifest {
-  const json = decodeJsonRecord(bytes, "snapshot manifest") as Omit<SnapshotManifest, "descriptor"> & {
+  const json = decodeRegionJson(bytes, "snapshot manifest") as Omit<SnapshotManifest, "descriptor"> & {
     descriptor: string;
   };
   return { ...json, descriptor: descriptorFromBase64(json.descriptor) };

@@ -69,7 +69,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
     refuseOverlap(region, manifest.descriptor); // another region may have come while the files were read
     if (region.state === "awaiting") {
       // Register the range first. After a crash it may be unknown, and no other peer may take it during the install.
-      region.setDescriptor(manifest.descriptor);
+      region.overrideDescriptor(manifest.descriptor);
       context.ranges.add(region);
     }
     // From here on, destroying the region waits for the install and then clears the installed rows.
@@ -95,7 +95,7 @@ async function install(
   const { overlay } = context;
   const { applied } = manifest;
   const changes =
-    manifest.changes && new ChangesInstaller(context.changeLogs, regionId, manifest.changes, applied.stamp);
+    manifest.changes && new ChangesInstaller(context.changeLogs, regionId, manifest.changes, applied.timestamp);
   try {
     const { sessions, intents, indexer } = await context.diskReservations.use(
       files.directory,
@@ -110,7 +110,7 @@ async function install(
       awaitingSnapshot: false,
       halfDeletedAt: manifest.isHalfDeleted === true ? applied.index : undefined,
       recording: changes?.recording,
-      bond: manifest.bond,
+      mergeState: manifest.mergeState,
       fence: manifest.fence,
     };
     retainSplitOffRanges(region, manifest.descriptor);

@@ -9,7 +9,7 @@ import { raftPeersOf } from "../format/descriptor.js";
 import { clientIdOfKey } from "../format/keys.js";
 import type { KvEntry, KvSnapshot } from "../kv/engine.js";
 import { encodeFrame } from "../kv/journal.js";
-import { pinState, slicesOf, type ReplicatedState } from "./pinned-state.js";
+import { pinState, slicesOf, type StoredState } from "./pinned-state.js";
 import type { Region } from "./region.js";
 import {
   CHANGES_KEY,
@@ -62,7 +62,7 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
 export async function writeSnapshot(
   env: StoreEnvironment,
   snapshot: KvSnapshot,
-  state: ReplicatedState & Pick<SnapshotManifest, "isHalfDeleted">,
+  state: StoredState & Pick<SnapshotManifest, "isHalfDeleted">,
   directory: string,
   { spend, sync }: { readonly spend: (bytes: number) => Promise<void>; readonly sync: boolean },
 ): Promise<void> {
@@ -77,7 +77,7 @@ export async function writeSnapshot(
     confState,
     applied,
     isHalfDeleted,
-    bond: state.bond,
+    mergeState: state.mergeState,
     fence: state.fence,
     changes: changes?.sent,
     ...data,
@@ -107,7 +107,7 @@ async function writeFile<T>(
 
 async function* rowsOf(
   snapshot: KvSnapshot,
-  state: ReplicatedState,
+  state: StoredState,
   chunks: AsyncIterable<Buffer> | undefined,
 ): AsyncGenerator<readonly KvEntry[]> {
   for await (const { section, rows } of slicesOf(snapshot, state))

@@ -3,12 +3,13 @@
  */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandResult, MAX_SPLIT_CHILDREN, type Command, type RowPrefix } from "@rhea/proto";
-import type { CommittedEntry } from "@rhea/raft";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
 import { DATA, INTENTS, KEYSPACES, LOCKS, SEQUENCES, TXN_RECORDS } from "../format/keys.js";
 import { whyUnsplittable } from "./keyspace/unsplittable.js";
-import { Region, type StoredRegion } from "./region.js";
-import type { PendingCommand } from "./reply-sink.js";
+import { refused, type Outcome } from "./apply/outcome.js";
+import type { EntryCommand } from "./apply/read-entry.js";
+import { Region } from "./region.js";
+import type { StoredRegion } from "./replicated-state.js";
 import { copyRangeIntents } from "./transactions/split-range-intents.js";
 
 /**
@@ -30,40 +31,37 @@ const DIVIDE_ROWS: Record<RowPrefix, typeof copyRangeIntents | undefined> = {
   [TXN_RECORDS]: undefined,
 };
 
-/** Applies the split at its place of the log; the epoch has been checked. Sets the applied index itself. */
-export async function applySplit(
-  parent: Region,
-  entry: CommittedEntry,
-  command: Command,
-  pending: PendingCommand | undefined,
-): Promise<void> {
+/** The epoch has been checked. */
+export function prepareSplit(parent: Region, { command, pending }: EntryCommand): Outcome {
   const parts = planSplit(parent, command);
-  if (parts instanceof RheaError) {
-    parent.advance(entry.index, entry.term);
-    pending?.sink.error(pending.id, parts);
-    return;
-  }
+  if (parts instanceof RheaError) return refused(pending, parts);
   const { context } = parent;
-  const splitKeys = parts.children.map(({ start }) => start);
-  for (const divide of Object.values(DIVIDE_ROWS)) divide?.(parent, splitKeys);
-  parent.watchWaits.wakeAll();
-  parent.setDescriptor(parts.parent);
-  const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
-  for (const { size } of [...children, parent]) size.inherit(parent.size, parts.children.length + 1);
-  context.expiryIndexes.onSplit(parent.regionId, children);
-  parent.intents = parent.intents.slice(parts.parent);
-  parent.intentWaits.wake();
-  parent.advance(entry.index, entry.term);
-  await context.overlay.flush();
-  for (const child of children) context.startChild(child, parent.isLeader);
-  parent.lockWaits.wakeAll();
-  parent.reservations.wakeAll();
-  const regions = [parts.parent, ...parts.children].map(descriptorToProto);
-  pending?.sink.command(
-    pending.id,
-    CommandResult.encode({ applied: true, revision: parent.revision, regions }).finish(),
-  );
-  context.onChanged(parent);
+  let children: Region[] = [];
+  return {
+    change: (state) => {
+      const splitKeys = parts.children.map(({ start }) => start);
+      for (const divide of Object.values(DIVIDE_ROWS)) divide?.(parent, state, splitKeys);
+      parent.watchWaits.wakeAll();
+      state.setDescriptor(parts.parent);
+      children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
+      for (const { size } of [...children, parent]) size.inherit(parent.size, parts.children.length + 1);
+      context.expiryIndexes.onSplit(parent.regionId, children);
+      state.intents = parent.intents.slice(parts.parent);
+      parent.intentWaits.wake();
+    },
+    respond: async () => {
+      await context.overlay.flush();
+      for (const child of children) context.startChild(child, parent.isLeader);
+      parent.lockWaits.wakeAll();
+      parent.reservations.wakeAll();
+      const regions = [parts.parent, ...parts.children].map(descriptorToProto);
+      pending?.sink.command(
+        pending.id,
+        CommandResult.encode({ applied: true, revision: parent.revision, regions }).finish(),
+      );
+      context.onChanged(parent);
+    },
+  };
 }
 
 /** Gives a child its records, with the next batch. Undefined: this store gets no peer of it. */

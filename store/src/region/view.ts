@@ -16,7 +16,7 @@ import type { Overlay } from "../overlay/overlay.js";
 import type { Procedures } from "../procedures/procedures.js";
 import type { LargeResults } from "../sessions/large-results.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
-import type { RegionSessions } from "../sessions/region-sessions.js";
+import type { ReadonlySessions } from "../sessions/region-sessions.js";
 import type { ExpiryHint } from "./expiry/expiry-hint.js";
 import type { ExpiryIndexes } from "./expiry/expiry-indexes.js";
 import type { RecentWrites } from "./snapshot-reads/recent-writes.js";
@@ -24,9 +24,9 @@ import type { HotRanges } from "./hot-ranges.js";
 import type { RegionLoad } from "./load.js";
 import type { LockWaits } from "./lock-waits.js";
 import type { SharedProposal } from "./shared-proposal.js";
-import type { RegionTime } from "./region-time.js";
+import type { ReadonlyRegionTime } from "./region-time.js";
 import type { PendingRead } from "./reply-sink.js";
-import type { IntentIndex } from "./transactions/intent-index.js";
+import type { ReadonlyIntents } from "./transactions/intent-index.js";
 import type { Reservations } from "./transactions/reservations.js";
 import type { IntentWaitQueue } from "./transactions/wait-queue.js";
 
@@ -75,7 +75,7 @@ export interface RegionView extends RangeHolder {
   readonly isLeader: boolean;
   readonly isCatchingUp: boolean;
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
-  readonly time: RegionTime;
+  readonly time: ReadonlyRegionTime;
   readonly revision: number;
   /** Whether a range deletion has removed its rows, and is about to raise the revision. */
   readonly isAheadOfRevision: boolean;
@@ -84,7 +84,7 @@ export interface RegionView extends RangeHolder {
   readonly sequenceFloor: number;
   readonly load: RegionLoad;
   readonly reads: { serveAgain(pending: PendingRead): void };
-  readonly intents: IntentIndex;
+  readonly intents: ReadonlyIntents;
   readonly intentWaits: IntentWaitQueue;
   readonly proposals: { stopLingering(): void };
   readonly lockWaits: LockWaits;
@@ -92,7 +92,7 @@ export interface RegionView extends RangeHolder {
   readonly changes: RegionChanges;
   readonly watchWaits: WatchWaits;
   readonly renewals: { readonly plain: SharedProposal; readonly withPrevious: SharedProposal };
-  readonly sessions: RegionSessions;
+  readonly sessions: ReadonlySessions;
   advanceClock(): Promise<void>;
   requireNode(): RaftNode;
   reportFault(error: RheaError): void;

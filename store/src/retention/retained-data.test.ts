@@ -10,7 +10,7 @@ import { encodeEnvelope } from "../format/value-envelope.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
-import type { StoredRegion } from "../region/region.js";
+import type { StoredRegion } from "../region/replicated-state.js";
 import { RetainedData } from "./retained-data.js";
 import { KeySample } from "../overlay/key-sample.js";
 import { PendingClears } from "./pending-clears.js";
@@ -25,7 +25,7 @@ const region: StoredRegion = {
     logStarted: true,
     awaitingSnapshot: false,
   },
-  applied: { index: 9, term: 6, revision: 4, stamp: 5, approximateSize: 70, approximateKeys: 3 },
+  applied: { index: 9, term: 6, revision: 4, timestamp: 5, approximateSize: 70, approximateKeys: 3 },
   sessions: new RegionSessions(),
 };
 region.sessions.record(

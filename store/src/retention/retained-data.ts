@@ -13,7 +13,7 @@ import { RUNNING_TIME_KEY, retainedKey, retainedSessionKey, retainedSessionRange
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
-import type { StoredRegion } from "../region/region.js";
+import type { RetainedRegion } from "../region/region.js";
 import { writeSnapshot } from "../region/snapshot-save.js";
 import { encodeRetainedRecord, loadRetained, type RetainedRecord } from "./retained-record.js";
 import { rowsInEngine, rowsInFiles, type RetainedRow } from "./retained-rows.js";
@@ -99,7 +99,7 @@ export class RetainedData {
   /**
    * Retains the data of a destroyed peer. The records go with the overlay's next batch, the one that ends the region.
    */
-  retain({ record, applied, sessions }: StoredRegion, reason: string, untilDropped = false): void {
+  retain({ record, applied, sessions }: RetainedRegion, reason: string, untilDropped = false): void {
     const { env, keepMs, overlay } = this.#options;
     const { descriptor, confState, peerId } = record;
     const id = ++this.#lastId;
@@ -190,7 +190,7 @@ export class RetainedData {
       yield* rowsInFiles(this.#options.env.disk, this.#directoryOf(id));
       return;
     }
-    yield* rowsInEngine(this.#options.kv.snapshot(), record.descriptor, record.applied.stamp);
+    yield* rowsInEngine(this.#options.kv.snapshot(), record.descriptor, record.applied.timestamp);
   }
 
   /** Stops after the current step. The remaining work is recorded durably. */

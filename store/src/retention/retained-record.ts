@@ -5,7 +5,7 @@
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import { RETAINED_RANGE, sequenceOfKey } from "../format/keys.js";
-import { encodeJsonRecord, decodeJsonRecord, type ApplyState } from "../format/region-record.js";
+import { encodeRegionJson, decodeRegionJson, type ApplyState } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 
 /** Data that no region of this store owns any more. */
@@ -27,12 +27,12 @@ export interface RetainedRecord {
 }
 
 export function encodeRetainedRecord(record: RetainedRecord): Buffer {
-  return encodeJsonRecord({ ...record, descriptor: descriptorToBase64(record.descriptor) });
+  return encodeRegionJson({ ...record, descriptor: descriptorToBase64(record.descriptor) });
 }
 
 /** Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeRetainedRecord(bytes: Buffer): RetainedRecord {
-  const json = decodeJsonRecord(bytes, "record of kept data") as Omit<RetainedRecord, "descriptor"> & {
+  const json = decodeRegionJson(bytes, "record of kept data") as Omit<RetainedRecord, "descriptor"> & {
     descriptor: string;
   };
   return { ...json, descriptor: descriptorFromBase64(json.descriptor) };

@@ -45,7 +45,7 @@ export async function* rowsInFiles(disk: Disk, directory: string): AsyncGenerato
   try {
     for await (const operations of readRows(manifest, file)) {
       yield operations.flatMap(({ key, value }) =>
-        value === undefined ? [] : decodeRow(key, value, manifest.applied.stamp),
+        value === undefined ? [] : decodeRow(key, value, manifest.applied.timestamp),
       );
     }
   } finally {

@@ -44,6 +44,8 @@ type Records = ReturnType<SessionTable["takeDirty"]>;
 
 const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isMerged: false });
 
+export type ReadonlySessions = Omit<RegionSessions, "record" | "expire" | "absorb" | "load" | "takeDirty">;
+
 export class RegionSessions {
   /** The only table of a range that no merge has touched; else undefined. */
   #plain: SessionTable | undefined;

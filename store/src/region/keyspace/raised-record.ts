@@ -11,7 +11,7 @@ import { KEYSPACES } from "../../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../../format/value-envelope.js";
 import type { Overlay } from "../../overlay/overlay.js";
 import type { Region } from "../region.js";
-import type { Row } from "../write-revision.js";
+import type { Row } from "../apply/write-revision.js";
 
 /**
  * Returns the keyspace's record, compacted `margin` revisions ahead, or undefined if the region serves no keyspace. The

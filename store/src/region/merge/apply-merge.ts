@@ -17,23 +17,19 @@
  */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { CommandKind, FenceMode, MergeAttempt as WireAttempt, type Command } from "@rhea/proto";
-import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied } from "../../format/command-result.js";
 import type { MergeAttempt } from "../../format/merge-state.js";
 import { attemptFromProto } from "../../format/merge-record.js";
 import { whyUnsplittable } from "../keyspace/unsplittable.js";
 import type { Region } from "../region.js";
-import type { PendingCommand } from "../reply-sink.js";
-import { absorb } from "./commit-merge.js";
+import type { Outcome } from "../apply/outcome.js";
+import type { EntryCommand } from "../apply/read-entry.js";
+import type { ReplicatedState } from "../replicated-state.js";
+import { prepareAbsorb } from "./commit-merge.js";
 import { isInAttempt, isSameEpoch, partnerOf, whyNotMergeable } from "./rules.js";
 
 /** Changes the region, or says why not. */
-type Effect = (region: Region, merge: MergeAttempt, index: number) => string | undefined;
-
-interface EntryCommand {
-  readonly command: Command;
-  readonly pending: PendingCommand | undefined;
-}
+type Effect = (region: Region, state: ReplicatedState, merge: MergeAttempt, index: number) => string | undefined;
 
 const DECIDED = "that attempt is over";
 
@@ -46,41 +42,41 @@ function whyNotFree(
   return matchesRequest ? whyUnsplittable(descriptor, context.overlay) : "its range or members have changed";
 }
 
-const reserve: Effect = (region, { target, source }, index) => {
+const reserve: Effect = (region, state, { target, source }, index) => {
   const why = whyNotFree(region, target) ?? whyNotMergeable(region.descriptor, source);
-  if (why === undefined) region.setMergeState({ state: "reserved", attempt: index, target: region.descriptor, source });
+  if (why === undefined) state.setMergeState({ state: "reserved", attempt: index, target: region.descriptor, source });
   return why;
 };
 
-const prepare: Effect = (region, merge) => {
+const prepare: Effect = (region, state, merge) => {
   const why = whyNotFree(region, merge.source);
   if (why !== undefined) return why;
-  region.setMergeState({ state: "frozen", ...merge });
+  state.setMergeState({ state: "frozen", ...merge });
   region.watchWaits.wakeAll();
   region.lockWaits.wakeAll();
   region.reservations.wakeAll();
   return undefined;
 };
 
-const refuse: Effect = (region, merge) => {
+const refuse: Effect = (region, state, merge) => {
   if (!isInAttempt(region.mergeState, merge, "reserved")) return DECIDED;
-  region.setMergeState({ state: "refused", ...merge });
+  state.setMergeState({ state: "refused", ...merge });
   return undefined;
 };
 
 /** Bumps the epoch even if the source never froze, to fence a prepare that is still in flight. */
-const rollBack: Effect = (region, merge) => {
+const rollBack: Effect = (region, state, merge) => {
   const { mergeState, descriptor } = region;
   const { epoch } = descriptor;
-  if (isInAttempt(mergeState, merge, "frozen")) region.setMergeState(undefined);
+  if (isInAttempt(mergeState, merge, "frozen")) state.setMergeState(undefined);
   else if (mergeState?.state === "frozen" || !isSameEpoch(epoch, merge.source.epoch)) return DECIDED;
-  region.setDescriptor({ ...descriptor, epoch: { ...epoch, version: epoch.version + 1 } });
+  state.setDescriptor({ ...descriptor, epoch: { ...epoch, version: epoch.version + 1 } });
   return undefined;
 };
 
-const release: Effect = (region, merge) => {
+const release: Effect = (region, state, merge) => {
   if (!isInAttempt(region.mergeState, merge, "refused")) return DECIDED;
-  region.setMergeState(undefined);
+  state.setMergeState(undefined);
   region.context.merges.counts.rolledBack++;
   return undefined;
 };
@@ -102,30 +98,29 @@ function respond(region: Region, { pending }: EntryCommand, why: string | undefi
 }
 
 function applying(effect: Effect) {
-  return (region: Region, entry: CommittedEntry, entryCommand: EntryCommand): void => {
-    const why = effect(region, attemptIn(entryCommand.command), entry.index);
-    region.advance(entry.index, entry.term);
-    respond(region, entryCommand, why);
+  return (region: Region, entryCommand: EntryCommand, index: number): Outcome => {
+    const merge = attemptIn(entryCommand.command);
+    let why: string | undefined;
+    return {
+      change: (state) => void (why = effect(region, state, merge, index)),
+      respond: () => respond(region, entryCommand, why),
+    };
   };
 }
 
-async function commit(region: Region, entry: CommittedEntry, entryCommand: EntryCommand): Promise<void> {
+function commit(region: Region, entryCommand: EntryCommand, index: number): Outcome | Promise<Outcome> {
   const merge = attemptIn(entryCommand.command);
   const isOpen = isInAttempt(region.mergeState, merge, "reserved");
   // A promotion adds margins to each region once, and a merge with a neighbour that has them would skip one.
   const isFenceClosed = region.fence?.mode === FenceMode.FENCE_CLOSED;
-  if (isOpen && !isFenceClosed && region.descriptor.epoch.confVer === merge.target.epoch.confVer) {
-    await absorb(region, merge, entry);
-    respond(region, entryCommand, undefined);
-    return;
-  }
+  if (isOpen && !isFenceClosed && region.descriptor.epoch.confVer === merge.target.epoch.confVer)
+    return prepareAbsorb(region, merge, () => respond(region, entryCommand, undefined));
   // Members that were reset by force need not be on the source's stores.
-  const why = refuse(region, merge, entry.index) ?? (isFenceClosed ? "it is fenced" : "its members were set by force");
-  region.advance(entry.index, entry.term);
-  respond(region, entryCommand, why);
+  const why = isFenceClosed ? "it is fenced" : "its members were set by force";
+  return applying((...args) => refuse(...args) ?? why)(region, entryCommand, index);
 }
 
-/** Handlers for `apply.ts`. Each advances the applied index. */
+/** Handlers for `apply/standalone.ts`. */
 export const APPLY_MERGE = {
   [CommandKind.CMD_MERGE_RESERVE]: applying(reserve),
   [CommandKind.CMD_MERGE_PREPARE]: applying(prepare),

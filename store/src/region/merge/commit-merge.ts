@@ -3,7 +3,6 @@
  * engine batch.
  */
 import { RheaError, sleep } from "@rhea/common";
-import type { CommittedEntry } from "@rhea/raft";
 import { applyStateKey, mergedKey, regionKey } from "../../format/keys.js";
 import type { MergeAttempt } from "../../format/merge-state.js";
 import type { MergeTombstone } from "../../format/merge-record.js";
@@ -12,7 +11,8 @@ import type { KvEntry } from "../../kv/engine.js";
 import { totalOf } from "../../overlay/key-sample.js";
 import type { Region } from "../region.js";
 import { mergedFence } from "../standby/fence.js";
-import { IntentIndex } from "../transactions/intent-index.js";
+import type { Outcome } from "../apply/outcome.js";
+import type { ReplicatedState } from "../replicated-state.js";
 import { shiftedRows } from "./shift-expiry.js";
 import { isInAttempt, mergedDescriptor } from "./rules.js";
 
@@ -24,10 +24,10 @@ const POLL_MS = 20;
 const TIMEOUT_MS = 10_000;
 
 /**
- * Applies a commit that the log has accepted, and sets the applied index. Throws, with nothing changed, where the
+ * Prepares a commit that the log has accepted. Throws, with nothing changed, where the
  * source's replica on this store is missing or cannot be trusted: this replica of the target is then replaced.
  */
-export async function absorb(target: Region, merge: MergeAttempt, entry: CommittedEntry): Promise<void> {
+export async function prepareAbsorb(target: Region, merge: MergeAttempt, respond: () => void): Promise<Outcome> {
   const source = await frozenSource(target, merge);
   const shiftMs = target.time.timestamp - source.time.timestamp;
   const rows = await shiftedRows(source, shiftMs).catch((error: unknown) => {
@@ -35,14 +35,19 @@ export async function absorb(target: Region, merge: MergeAttempt, entry: Committ
     if (RheaError.from(error).code !== "SNAPSHOT_EXPIRED") throw error;
     return sleep(target.context.env.scheduler, POLL_MS);
   });
-  if (rows === undefined) return absorb(target, merge, entry);
-  // A snapshot of the same frozen state may have begun to install meanwhile.
-  while (!isReady(target, source, merge)) await frozenSource(target, merge);
-  // Nothing may be awaited from here on, so that all changes to both regions go into one engine batch.
-  takeState(target, source, shiftMs, rows);
-  endSource(target, source);
-  target.advance(entry.index, entry.term);
-  target.context.merges.onMerged(source);
+  if (rows === undefined) return prepareAbsorb(target, merge, respond);
+  return {
+    // A snapshot of the same frozen state may have begun to install meanwhile.
+    whenReady: () => (isReady(target, source, merge) ? undefined : frozenSource(target, merge)),
+    change: (state) => {
+      takeState(target, state, source, shiftMs, rows);
+      endSource(target, source);
+    },
+    respond: () => {
+      target.context.merges.onMerged(source);
+      respond();
+    },
+  };
 }
 
 function isReady(target: Region, source: Region, merge: MergeAttempt): boolean {
@@ -70,26 +75,32 @@ async function frozenSource(target: Region, merge: MergeAttempt): Promise<Region
   }
 }
 
-function takeState(target: Region, source: Region, shiftMs: number, rows: readonly KvEntry[]): void {
+function takeState(
+  target: Region,
+  state: ReplicatedState,
+  source: Region,
+  shiftMs: number,
+  rows: readonly KvEntry[],
+): void {
   const { descriptor, size } = target;
   for (const { key, value } of rows) {
     target.context.overlay.put(key, value);
     target.context.expiryIndexes.onWrite(target, key, value);
   }
-  target.intents.include(source.intents, source.descriptor);
-  target.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);
+  state.intents.include(source.intents, source.descriptor);
+  state.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);
   target.watchWaits.wakeAll();
   // The revision of a key's region must never decrease: versions, fencing tokens and range tombstones rely on it.
-  target.revision = Math.max(target.revision, source.revision) + 1;
+  state.revision = Math.max(target.revision, source.revision) + 1;
   target.changes.absorb(descriptor, { range: source.descriptor, recording: source.changes.stored(), shiftMs });
-  target.sessions.absorb(
+  state.sessions.absorb(
     descriptor,
-    { range: source.descriptor, sessions: source.sessions, shiftMs },
+    { range: source.descriptor, sessions: source.sessions.copy(), shiftMs },
     target.time.timestamp,
   );
-  target.setFence(mergedFence(target.fence, source.fence));
-  target.setMergeState(undefined);
-  target.setDescriptor(mergedDescriptor(descriptor, source.descriptor));
+  state.setFence(mergedFence(target.fence, source.fence));
+  state.setMergeState(undefined);
+  state.setDescriptor(mergedDescriptor(descriptor, source.descriptor));
   size.reset(totalOf([size, source.size]), size.isSampled && source.size.isSampled);
 }
 
@@ -98,10 +109,7 @@ function endSource(target: Region, source: Region): void {
   const { overlay, ranges } = target.context;
   const { regionId } = source;
   const tombstone: MergeTombstone = { source: source.descriptor, into: target.regionId };
-  source.state = "destroyed";
-  // Its blocked requests fail now, and are retried at the target.
-  source.intents = new IntentIndex();
-  source.intentWaits.wake();
+  source.onAbsorbed();
   ranges.delete(source);
   overlay.forget(source);
   overlay.put(regionKey(regionId), undefined);

@@ -6,7 +6,8 @@ import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { Fence, FenceMode, type Command } from "@rhea/proto";
 import type { RegionFence } from "../../format/region-record.js";
 import type { Region } from "../region.js";
-import { writeRevision } from "../write-revision.js";
+import type { StateChange } from "../apply/outcome.js";
+import { writeRevision } from "../apply/write-revision.js";
 import { restartedKeyspaceRows } from "./keyspace-times.js";
 
 /** The error for an agent's command that another has overtaken. */
@@ -17,22 +18,22 @@ export function supersededError({ regionId, fence }: Region, generation: number)
   });
 }
 
-/** Changes nothing. Call the returned function synchronously with advancing the applied index. Throws CORRUPTION. */
-export async function prepareFence(region: Region, command: Command): Promise<RheaError | (() => void)> {
+/** Changes nothing. Throws CORRUPTION. */
+export async function prepareFence(region: Region, command: Command): Promise<RheaError | StateChange> {
   const { generation, mode, record, expectedGeneration } = Fence.decode(command.value ?? EMPTY_BYTES);
   const before = region.fence ?? { generation: 0, mode: FenceMode.FENCE_OPEN };
   if (generation < before.generation) return supersededError(region, generation);
   if (record !== null) {
     if (expectedGeneration !== before.generation) return supersededError(region, expectedGeneration);
-    return () => region.setFence({ ...before, generation, record });
+    return (state) => state.setFence({ ...before, generation, record });
   }
   const rows = region.isFenced && mode === FenceMode.FENCE_OPEN ? await restartedKeyspaceRows(region) : [];
-  return () => {
-    region.setFence({ ...before, generation, mode });
+  return (state) => {
+    state.setFence({ ...before, generation, mode });
     if (mode === before.mode) return;
     // Mirrored rows skip the changes in between, so no watch may continue across them.
     if (mode === FenceMode.FENCE_MIRROR) region.changes.discard();
-    if (rows.length > 0) writeRevision(region, rows);
+    if (rows.length > 0) writeRevision(region, state, rows);
     region.context.keyspaces.reconcile(region);
     region.watchWaits.wakeAll();
     region.lockWaits.wakeAll();

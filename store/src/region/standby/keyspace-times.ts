@@ -9,7 +9,7 @@ import { KEYSPACES } from "../../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../../format/value-envelope.js";
 import { inSlices } from "../../kv/engine.js";
 import type { Region } from "../region.js";
-import type { Row } from "../write-revision.js";
+import type { Row } from "../apply/write-revision.js";
 
 const SLICE_ROWS = 512;
 

@@ -8,7 +8,8 @@ import { encodeEnvelope, valueIn } from "../../format/value-envelope.js";
 import { decodeMirror } from "../commands/standby.js";
 import { whyUnsplittable } from "../keyspace/unsplittable.js";
 import type { Region } from "../region.js";
-import { writeRevision, type Row } from "../write-revision.js";
+import type { StateChange } from "../apply/outcome.js";
+import { writeRevision, type Row } from "../apply/write-revision.js";
 import { supersededError } from "./fence.js";
 
 function encodeRow(row: StoredRow, revision: number, nowMs: number): Row {
@@ -35,8 +36,8 @@ async function keyspaceSizeAfter({ context, size }: Region, rows: readonly Store
   return { bytes, keys: Math.max(1, keys) };
 }
 
-/** Changes nothing. Call the returned function synchronously with advancing the applied index. */
-export async function prepareMirror(region: Region, command: Command): Promise<RheaError | (() => void)> {
+/** Changes nothing. */
+export async function prepareMirror(region: Region, command: Command): Promise<RheaError | StateChange> {
   const { generation, revision, rows } = decodeMirror(command);
   const { fence, regionId, descriptor, context } = region;
   if (fence?.mode !== FenceMode.FENCE_MIRROR)
@@ -46,11 +47,12 @@ export async function prepareMirror(region: Region, command: Command): Promise<R
   if (keyspaceAt(descriptor.start, descriptor.end) === undefined && ofKeyspace.some(({ kind }) => kind === "put"))
     return new RheaError("NOT_FOUND", `region ${regionId} is no keyspace's: have PD place the keyspace first`);
   const size = ofKeyspace.length === 0 ? undefined : await keyspaceSizeAfter(region, ofKeyspace);
-  return () => {
-    if (generation > fence.generation) region.setFence({ ...fence, generation });
-    region.revision = Math.max(region.revision, revision);
+  return (state) => {
+    if (generation > fence.generation) state.setFence({ ...fence, generation });
+    state.revision = Math.max(region.revision, revision);
     writeRevision(
       region,
+      state,
       rows.map((row) => encodeRow(row, region.revision + 1, region.time.timestamp)),
     );
     if (size !== undefined && whyUnsplittable(descriptor, context.overlay) !== undefined) region.size.setExact(size);

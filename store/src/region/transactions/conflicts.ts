@@ -14,7 +14,7 @@ import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
 import type { KvEngine } from "../../kv/engine.js";
 import { ruleOf } from "../commands/table.js";
 import { readRuleOf } from "../read-rules.js";
-import type { IntentIndex, RangeIntent } from "./intent-index.js";
+import type { ReadonlyIntents, RangeIntent } from "./intent-index.js";
 import { MAX_SHARES } from "./intent-row.js";
 import { isLockCheck, isWrite, listsItsWrites, localEntries } from "./operations.js";
 import { checkedRange, checksRanges } from "./range-checks.js";
@@ -43,7 +43,7 @@ export interface Access {
 
 /** The replicated state of a region that decides whether a request is blocked. */
 export interface IntentState {
-  readonly intents: IntentIndex;
+  readonly intents: ReadonlyIntents;
   readonly descriptor: { readonly epoch: { readonly version: number } };
   readonly time: { readonly timestamp: number };
   readonly context: { readonly overlay: Pick<KvEngine, "get"> };

@@ -1,6 +1,6 @@
 /** Measures how long intents have made requests wait, which tells a slow transaction from one that is stuck. */
 import { touchesAny, type Access } from "./conflicts.js";
-import type { IntentIndex } from "./intent-index.js";
+import type { ReadonlyIntents } from "./intent-index.js";
 
 export class IntentAges {
   /**
@@ -13,7 +13,7 @@ export class IntentAges {
    * The age of the oldest intent that blocks a read or range deletion, counted from the first call that found it.
    * Undefined if there is none.
    */
-  oldestMs({ holders, shares }: IntentIndex, access: Access, nowMs: number): number | undefined {
+  oldestMs({ holders, shares }: ReadonlyIntents, access: Access, nowMs: number): number | undefined {
     const idOn = (key: string): string | undefined => holders.get(key) ?? shares.get(key)?.[0]?.id;
     for (const [key, { id }] of this.#seen) if (idOn(key) !== id) this.#seen.delete(key);
     let oldestMs: number | undefined;

@@ -19,6 +19,13 @@ export interface RangeIntent extends KeyRange {
   readonly share: TxnShare;
 }
 
+export interface ReadonlyIntents extends Pick<IntentIndex, "isEmpty" | "isAbsent" | "slice"> {
+  readonly holders: ReadonlyMap<string, string>;
+  readonly shares: ReadonlyMap<string, readonly TxnShare[]>;
+  readonly ranges: ReadonlyMap<string, readonly RangeIntent[]>;
+  readonly records: ReadonlySet<string>;
+}
+
 /** Invariant: it lists exactly the rows in the region's range. Apply depends on it. Keys are user keys in Latin-1. */
 export class IntentIndex {
   /** The id of the attempt that holds each key exclusively. */
@@ -65,7 +72,7 @@ export class IntentIndex {
   }
 
   /** Adds the part of another index that lies in a range. */
-  include(other: IntentIndex, { start, end }: KeyRange): this {
+  include(other: ReadonlyIntents, { start, end }: KeyRange): this {
     for (const [key, id] of other.holders) if (isInRange(key, start, end)) this.holders.set(key, id);
     for (const [key, shares] of other.shares) if (isInRange(key, start, end)) this.shares.set(key, shares);
     for (const [key, ranges] of other.ranges) if (isInRange(key, start, end)) this.ranges.set(key, ranges);

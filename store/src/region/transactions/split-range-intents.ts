@@ -7,11 +7,12 @@ import { isInRange } from "@rhea/common";
 import { INTENTS } from "../../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../../format/value-envelope.js";
 import type { Region } from "../region.js";
-import { writeRevision } from "../write-revision.js";
+import { writeRevision } from "../apply/write-revision.js";
+import type { ReplicatedState } from "../replicated-state.js";
 import { decodeIntentRow, encodeIntentRow, withShare, type IntentRow } from "./intent-row.js";
 
 /** Call it just before the split. `splitKeys`: Latin-1. Throws CORRUPTION, with nothing changed. */
-export function copyRangeIntents(parent: Region, splitKeys: readonly string[]): void {
+export function copyRangeIntents(parent: Region, state: ReplicatedState, splitKeys: readonly string[]): void {
   const intents = [...parent.intents.ranges.values()].flat();
   const rows = splitKeys.flatMap((splitKey) => {
     const divided = intents.filter(({ start, end }) => isInRange(splitKey, start, end));
@@ -24,5 +25,5 @@ export function copyRangeIntents(parent: Region, splitKeys: readonly string[]): 
     const value = encodeIntentRow(row);
     return { key, envelope: value && encodeEnvelope(key, value, parent.revision + 1) };
   });
-  if (rows.length > 0) writeRevision(parent, rows);
+  if (rows.length > 0) writeRevision(parent, state, rows);
 }

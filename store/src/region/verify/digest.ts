@@ -8,7 +8,7 @@ import type { RegionDigest as Digest } from "@rhea/proto";
 import { decodeSession } from "../../format/session-record.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
-import { slicesOf, type PinnedState, type ReplicatedState, type RowSection } from "../pinned-state.js";
+import { slicesOf, type PinnedState, type StoredState, type RowSection } from "../pinned-state.js";
 
 /** The parts of the state, in the order in which differences are named. */
 export const PARTS = ["values", "sequences", "locks", "sessions", "members", "counters"] as const;
@@ -106,7 +106,7 @@ function damageOf(section: RowSection, { key, value }: KvEntry): string | undefi
 }
 
 /** Sorts the lists, because their order has no meaning and depends on each replica's history. */
-function membersOf({ descriptor, confState, bond: mergeState }: ReplicatedState): unknown {
+function membersOf({ descriptor, confState, mergeState }: StoredState): unknown {
   const { regionId, start, end, epoch, peers } = descriptor;
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = confState;
   const sorted = (ids: readonly number[]): readonly number[] => ids.toSorted((a, b) => a - b);
@@ -122,10 +122,7 @@ function membersOf({ descriptor, confState, bond: mergeState }: ReplicatedState)
   ];
 }
 
-const countersOf = ({
-  applied: { index, term, revision, stamp: timestamp, sequenceFloor },
-  fence,
-}: ReplicatedState): unknown => [
+const countersOf = ({ applied: { index, term, revision, timestamp, sequenceFloor }, fence }: StoredState): unknown => [
   index,
   term,
   revision,

@@ -117,7 +117,9 @@ export class RegionChanges {
     };
     if (lease === undefined) this.#segments = [this.#newSegment(this.#region.regionId)];
     // An ancestor's change log has expired for this region once the next log is older than `forMs`.
-    const oldestNeeded = this.#segments.findLastIndex(({ keys, fromStamp }) => !keys && fromStamp + forMs < timestamp);
+    const oldestNeeded = this.#segments.findLastIndex(
+      ({ keys, fromTimestamp }) => !keys && fromTimestamp + forMs < timestamp,
+    );
     this.#segments.splice(0, Math.max(0, oldestNeeded));
     this.#region.markRecordDirty();
   }
@@ -135,8 +137,8 @@ export class RegionChanges {
   forChild(childId: number): Recording | undefined {
     const own = this.stored();
     if (own === undefined) return undefined;
-    const { logId, fromStep, fromStamp } = this.#newSegment(childId);
-    return { ...own, segments: [...own.segments, { logId, fromStep, fromStamp }] };
+    const { logId, fromStep, fromTimestamp } = this.#newSegment(childId);
+    return { ...own, segments: [...own.segments, { logId, fromStep, fromTimestamp }] };
   }
 
   /**
@@ -151,13 +153,13 @@ export class RegionChanges {
     const { log } = this.#segments.at(-1) ?? this.#newSegment(regionId);
     const before = withLogs(joined.segments, (logId) => context.changeLogs.get(logId));
     this.#lease = leaseOf(joined);
-    this.#segments = [...before, { log, logId: log.id, fromStep: step, fromStamp: time.timestamp }];
+    this.#segments = [...before, { log, logId: log.id, fromStep: step, fromTimestamp: time.timestamp }];
   }
 
   #newSegment(regionId: number): Segment & { readonly log: ChangeLog } {
     const { head } = this;
     const log = this.#region.context.changeLogs.create(regionId, head);
-    return { log, logId: log.id, fromStep: head.step, fromStamp: this.#region.time.timestamp };
+    return { log, logId: log.id, fromStep: head.step, fromTimestamp: this.#region.time.timestamp };
   }
 
   /** Call it before an entry that may write values. Undefined: it is not recorded. */

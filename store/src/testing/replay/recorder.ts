@@ -28,7 +28,7 @@ export class Recorder {
   async log(what: string, command: CommandInit, regionId = REGION): Promise<void> {
     const data = encodeEntry({
       ...this.replica.region(regionId).descriptor.epoch,
-      stamp: ++this.nowMs,
+      timestamp: ++this.nowMs,
       featureLevel: FEATURE_LEVEL,
       commands: [toBytes(Command, command)],
       procedures: command.procedure ? compileProcedures([{ file: "swap.js", text: PROCEDURE }]) : [],

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { decodeLoggedCommand } from "@rhea/proto";
 import { decodeEntry } from "../../format/entry.js";
-import { applyEntries } from "../../region/apply.js";
+import { applyEntries } from "../../region/apply/apply.js";
 import type { Region } from "../../region/region.js";
 import { ProposedEntry, type ReplySink } from "../../region/reply-sink.js";
 import { FIRST_TERM } from "../../region/split.js";
@@ -32,7 +32,7 @@ export interface Replica {
 
 /** What the store that proposed an entry holds in memory. It adds the responses to `results`. */
 function proposalOf(data: Buffer, results: string[]): ProposedEntry {
-  const { stamp, version, confVer, featureLevel, commands, user, procedures } = decodeEntry(data, 0);
+  const { timestamp, version, confVer, featureLevel, commands, user, procedures } = decodeEntry(data, 0);
   const sink: ReplySink = {
     command: (_, result) => results.push(Buffer.from(result).toString("base64")),
     error: (_, { code }) => results.push(code),
@@ -45,7 +45,9 @@ function proposalOf(data: Buffer, results: string[]): ProposedEntry {
     bytes: each,
     command: decodeLoggedCommand(each, featureLevel),
   }));
-  const proposal = new ProposedEntry(stamp, { version, confVer }, featureLevel, pending, { endRound: () => undefined });
+  const proposal = new ProposedEntry(timestamp, { version, confVer }, featureLevel, pending, {
+    endRound: () => undefined,
+  });
   proposal.procedures = procedures;
   return proposal;
 }

@@ -2,10 +2,10 @@
  * Writes one revision's rows at apply, and notifies watches, lock waiters, backup tracking and load statistics.
  *
  * It is synchronous, so readers and engine batches see all of the rows or none. The revision rises first, because the
- * listeners read it; new values must already be encoded for it. The caller must advance the applied index before it
- * yields, or a crash could replay the entry on top of its own rows.
+ * listeners read it; new values must already be encoded for it.
  */
-import type { Region } from "./region.js";
+import type { Region } from "../region.js";
+import type { ReplicatedState } from "../replicated-state.js";
 
 /** An engine key and its new envelope; undefined deletes it. */
 export interface Row {
@@ -13,9 +13,11 @@ export interface Row {
   readonly envelope: Buffer | undefined;
 }
 
+export const deletion = (key: string): Row => ({ key, envelope: undefined });
+
 /** Writes the region's next revision, all at once. `attemptId`: the cross-region transaction that it is part of. */
-export function writeRevision(region: Region, rows: readonly Row[], attemptId?: string): void {
-  region.revision++;
+export function writeRevision(region: Region, state: ReplicatedState, rows: readonly Row[], attemptId?: string): void {
+  state.revision++;
   region.changes.recordWrites(rows, attemptId);
   region.recentWrites.onWrite(rows);
   region.intentWaits.onWrite(rows);
@@ -23,7 +25,7 @@ export function writeRevision(region: Region, rows: readonly Row[], attemptId?: 
   for (const { key, envelope } of rows) {
     tracked?.add(key);
     region.context.overlay.put(key, envelope);
-    if (region.intents.onWrite(key, envelope)) region.intentWaits.wake();
+    if (state.intents.onWrite(key, envelope)) region.intentWaits.wake();
     region.lockWaits.onWrite(key, envelope);
     region.context.hotRanges.note(region, key, envelope?.length ?? 0);
     region.load.wrote(1, key.length + (envelope?.length ?? 0));

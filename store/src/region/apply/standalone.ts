@@ -1,0 +1,89 @@
+/** The commands that have an entry to themselves, because they change the region as a whole or take long. */
+import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
+import { CommandKind, KeepChanges, Sweep } from "@rhea/proto";
+import type { CommittedEntry } from "@rhea/raft";
+import type { Epoch } from "../../format/descriptor.js";
+import { touchedKeys } from "../commands/command-range.js";
+import { needsOwnEntry, type StandaloneKind } from "../commands/table.js";
+import { deleteRange } from "../delete-range.js";
+import { epochError, keyError, mergingError } from "../epoch-errors.js";
+import { findExpired } from "../expiry/sweep-step.js";
+import { APPLY_MERGE } from "../merge/apply-merge.js";
+import { isCheckedFor } from "../proposals.js";
+import { prepareRaise } from "../raise.js";
+import type { Region } from "../region.js";
+import { prepareSplit } from "../split.js";
+import { prepareFence } from "../standby/fence.js";
+import { prepareMirror } from "../standby/mirror.js";
+import { deferOrReject, unlockedRows } from "../transactions/apply-guards.js";
+import { prepareQuarantine, prepareVerify } from "../verify/apply-verify.js";
+import { NO_CHANGE, refused, type Outcome, type StateChange } from "./outcome.js";
+import type { EntryCommand } from "./read-entry.js";
+import { applied, prepareLargeCommand, respondFromSession } from "./user-commands.js";
+import { deletion, writeRevision } from "./write-revision.js";
+
+export function prepareStandalone(
+  region: Region,
+  entry: CommittedEntry,
+  epoch: Epoch,
+  entryCommand: EntryCommand,
+): Outcome | Promise<Outcome> {
+  const { command, pending, outOfRangeKey } = entryCommand;
+  if (!isCheckedFor(command, epoch, region.descriptor.epoch))
+    return refused(pending, epochError(region, epoch, touchedKeys(command)));
+  if (outOfRangeKey !== undefined) return refused(pending, keyError(region, toLatin1(outOfRangeKey)));
+  if (region.mergeState !== undefined && command.kind === CommandKind.CMD_SPLIT)
+    return refused(pending, mergingError(region.regionId, region.mergeState));
+  if (deferOrReject(region, entry, command, pending) || respondFromSession(region, entryCommand)) return NO_CHANGE;
+  if (needsOwnEntry(command)) return HANDLERS[command.kind](region, entryCommand, entry.index);
+  return prepareLargeCommand(region, entry, entryCommand);
+}
+
+type Handler = (region: Region, entryCommand: EntryCommand, index: number) => Outcome | Promise<Outcome>;
+
+/** A handler whose `prepare` gives a refusal, or a change that the client's session then records. */
+function withSession(
+  prepare: (region: Region, entryCommand: EntryCommand, index: number) => Promise<RheaError | StateChange>,
+): Handler {
+  return async (region, entryCommand, index) => {
+    const change = await prepare(region, entryCommand, index);
+    return change instanceof RheaError ? refused(entryCommand.pending, change) : applied(region, entryCommand, change);
+  };
+}
+
+const HANDLERS: Record<StandaloneKind, Handler> = {
+  ...APPLY_MERGE,
+  [CommandKind.CMD_SPLIT]: prepareSplit,
+  [CommandKind.CMD_VERIFY]: prepareVerify,
+  [CommandKind.CMD_QUARANTINE]: prepareQuarantine,
+  [CommandKind.CMD_EXPIRE_SESSIONS]: (region, entryCommand) =>
+    applied(region, entryCommand, ({ sessions, descriptor, time }) => {
+      const { step, issuedAt } = entryCommand.command;
+      sessions.expire(descriptor, step, time.timestamp, issuedAt === 0 ? Infinity : issuedAt);
+    }),
+  [CommandKind.CMD_KEEP_CHANGES]: (region, entryCommand) =>
+    applied(region, entryCommand, () =>
+      region.changes.renewLease(KeepChanges.decode(entryCommand.command.value ?? EMPTY_BYTES)),
+    ),
+  [CommandKind.CMD_SWEEP]: withSession(prepareSweep),
+  [CommandKind.CMD_DELETE_RANGE]: withSession((region, { command, user, pending }) =>
+    deleteRange(region, command, user, (ms) => pending?.sink.onSlowWork?.(ms)),
+  ),
+  [CommandKind.CMD_RAISE]: withSession((region, { command }) => prepareRaise(region, command)),
+  [CommandKind.CMD_FENCE]: withSession((region, { command }) => prepareFence(region, command)),
+  [CommandKind.CMD_MIRROR]: withSession((region, { command }) => prepareMirror(region, command)),
+};
+
+async function prepareSweep(region: Region, { command }: EntryCommand, index: number): Promise<StateChange> {
+  const step = Sweep.decode(command.value ?? EMPTY_BYTES);
+  const { env, overlay } = region.context;
+  await overlay.prefetch(step.rows.map(toLatin1), "high");
+  const rows = region.changes.beginEntry() ?? overlay;
+  const { keys, isTruncated } = await findExpired(env, rows, step.rows, region.time.timestamp);
+  return (state) => {
+    const unlocked = unlockedRows(region, keys);
+    if (unlocked.length > 0) writeRevision(region, state, unlocked.map(deletion));
+    if (isTruncated || unlocked.length < keys.length) region.expiries.abandonScan();
+    region.expiries.follow(step, index);
+  };
+}

@@ -1,0 +1,95 @@
+/**
+ * What all replicas of a region agree on at one applied index, apart from its rows. `Region` shows it read-only, and
+ * hands out this writable form only to the outcome of an entry (`Region.advance`).
+ */
+import type { Clock } from "@rhea/common";
+import type { ConfState } from "@rhea/raft";
+import type { RegionDescriptor } from "../format/descriptor.js";
+import type { MergeState } from "../format/merge-state.js";
+import type { ApplyState, RegionFence, RegionRecord } from "../format/region-record.js";
+import type { RegionSessions } from "../sessions/region-sessions.js";
+import { RegionTime } from "./region-time.js";
+import { IntentIndex } from "./transactions/intent-index.js";
+
+/** What a region starts from: its stored records. */
+export interface StoredRegion {
+  readonly record: RegionRecord;
+  readonly applied: ApplyState;
+  readonly sessions: RegionSessions;
+  /** Default: the region has none. */
+  readonly intents?: IntentIndex;
+}
+
+/** The peer that stores the state. */
+interface Owner {
+  readonly context: { readonly env: { readonly clock: Clock }; readonly ranges: { touch(): void } };
+  markRecordDirty(): void;
+}
+
+export class ReplicatedState {
+  appliedIndex: number;
+  appliedTerm: number;
+  /** Writes so far. */
+  revision: number;
+  /** Where a sequence without a row starts. */
+  sequenceFloor: number;
+  intents: IntentIndex;
+  readonly sessions: RegionSessions;
+  readonly time: RegionTime;
+  readonly #owner: Owner;
+  // The region's record holds these, so each setter has it stored with the next batch.
+  #descriptor: RegionDescriptor;
+  #confState: ConfState;
+  #mergeState: MergeState | undefined;
+  #fence: RegionFence | undefined;
+
+  constructor(owner: Owner, { record, applied, sessions, intents = new IntentIndex() }: StoredRegion) {
+    this.#owner = owner;
+    this.appliedIndex = applied.index;
+    this.appliedTerm = applied.term;
+    this.revision = applied.revision;
+    this.sequenceFloor = applied.sequenceFloor ?? 0;
+    this.intents = intents;
+    this.sessions = sessions;
+    this.time = new RegionTime(owner.context.env.clock, applied.timestamp);
+    this.#descriptor = record.descriptor;
+    this.#confState = record.confState;
+    this.#mergeState = record.mergeState;
+    this.#fence = record.fence;
+  }
+
+  get descriptor(): RegionDescriptor {
+    return this.#descriptor;
+  }
+
+  get confState(): ConfState {
+    return this.#confState;
+  }
+
+  get mergeState(): MergeState | undefined {
+    return this.#mergeState;
+  }
+
+  get fence(): RegionFence | undefined {
+    return this.#fence;
+  }
+
+  /** Takes a new range, epoch or member list. */
+  setDescriptor(descriptor: RegionDescriptor, confState: ConfState = this.#confState): void {
+    this.#descriptor = descriptor;
+    this.#confState = confState;
+    this.#owner.context.ranges.touch();
+    this.#owner.markRecordDirty();
+  }
+
+  setMergeState(mergeState: MergeState | undefined): void {
+    this.#mergeState = mergeState;
+    this.#owner.context.ranges.touch();
+    this.#owner.markRecordDirty();
+  }
+
+  setFence(fence: RegionFence | undefined): void {
+    this.#fence = fence;
+    this.#owner.markRecordDirty();
+  }
+}

@@ -48,6 +48,15 @@ export interface Position {
   readonly timestampMs: number;
 }
 
+/** A backup agent, and the role and location that it asks for. */
+export interface AgentRecord {
+  /** Raised above that of the agent before it, if the clocks disagree. */
+  readonly startedMs: number;
+  readonly settings: string;
+  /** The start of the first of the consecutive agents with these settings. */
+  readonly sinceMs: number;
+}
+
 export interface SiteRecord {
   /** The ID of the first primary. */
   readonly groupId: number;
@@ -76,6 +85,8 @@ export interface SiteRecord {
   readonly promotedRevision?: number | undefined;
   /** The point with the last writes of a primary that a forced failover has replaced. */
   readonly divergedPoint?: string | undefined;
+  /** The newest agent that has changed the record. Agents of release 0.3.0 leave it as it is. */
+  readonly agent?: AgentRecord | undefined;
 }
 
 export const encodeSite = (record: SiteRecord): string => JSON.stringify({ ...record, format: FORMAT });

@@ -1,14 +1,14 @@
 /** Makes an empty cluster a standby. A refusal leaves the cluster and the location as they were. */
 import { RheaError } from "@rhea/common";
 import { ROW } from "@rhea/etcd/files";
-import { FenceMode, STANDBY_GATE, STANDBY_LEVEL, keyspaceOfKey, keyspaceRange, needsLevel } from "@rhea/proto";
+import { FenceMode, STANDBY_LEVEL, keyspaceOfKey, keyspaceRange, needsLevel } from "@rhea/proto";
 import { listChains } from "../repository/catalog.js";
 import type { Manifest } from "../repository/manifest.js";
 import type { Repository } from "../repository/restore-point.js";
 import { selectPoint } from "../repository/select-point.js";
 import { currentEpoch, siteOf, type SiteRecord } from "../repository/sites.js";
 import { ALL_KEYS, NAMESPACE } from "../restore/materialize.js";
-import { refusal, type LocalSite } from "./local-site.js";
+import { isBeingRestored, refusal, type LocalSite } from "./local-site.js";
 
 const hasOtherData = (): RheaError =>
   refusal(
@@ -66,10 +66,11 @@ export async function join(
   sites: readonly SiteRecord[],
   sourceClusterId: number | undefined,
 ): Promise<void> {
-  const { clusterId, featureLevel, restore } = await site.client.admin.clusterInfo(site.call);
+  const info = await site.client.admin.clusterInfo(site.call);
+  const { clusterId, featureLevel } = info;
   if (featureLevel < STANDBY_LEVEL)
     throw refusal("VERSION_UNSUPPORTED", needsLevel("a standby", STANDBY_LEVEL, featureLevel));
-  if (!["", STANDBY_GATE].includes(restore?.backup ?? "") || (await hasData(site))) throw hasOtherData();
+  if (isBeingRestored(info) || (await hasData(site))) throw hasOtherData();
   const point = await newestPoint(repository, clusterId, sourceClusterId);
   requireLevelOf(point, featureLevel);
   const groupId = siteOf(sites, point.clusterId)?.groupId ?? point.clusterId;

@@ -2,7 +2,7 @@
  * The agent's own cluster: its record, its regions' fences and PD's gate.
  *
  * Every change of the record is a compare-and-set that raises the generation, and regions refuse commands of a lower
- * generation than they have seen. So neither a late command nor a second agent can undo a later step.
+ * generation than they have seen. So no late command can undo a later step. Each change also names the newest agent.
  */
 import type { CallOptions, RheaClient } from "@rhea/client";
 import { RheaError, type Clock, type ErrorCode } from "@rhea/common";
@@ -20,6 +20,7 @@ import { entryNamed } from "../repository/names.js";
 import type { Repository } from "../repository/restore-point.js";
 import { decodeSite, encodeSite, putSiteObject, type ArchiveHead, type SiteRecord } from "../repository/sites.js";
 import { ALL_KEYS } from "../restore/materialize.js";
+import type { AgentClaim } from "./agent-claim.js";
 
 const FIRST_REGION = { start: "", end: "\0" };
 
@@ -46,12 +47,15 @@ export class LocalSite {
   /** As of the last `observe` or `setMode`. */
   closure: Closure | undefined = "unknown";
   readonly #clock: Clock;
+  readonly #claim: AgentClaim | undefined;
 
-  constructor(client: RheaClient, clock: Clock, call: CallOptions) {
+  /** A caller that only reads needs no `claim`. */
+  constructor(client: RheaClient, clock: Clock, call: CallOptions, claim?: AgentClaim) {
     this.client = client;
     this.calls = standbyCallsOf(client);
     this.call = call;
     this.#clock = clock;
+    this.#claim = claim;
   }
 
   get record(): SiteRecord {
@@ -88,7 +92,8 @@ export class LocalSite {
   }
 
   /** Undefined deletes the record. */
-  async replace(record: SiteRecord | undefined): Promise<void> {
+  async replace(next: SiteRecord | undefined): Promise<void> {
+    const record = next && { ...next, agent: this.#claim?.newest(this.stored?.agent) };
     // The clock keeps generations rising even if a recovery has rolled the first region back.
     const generation = Math.max(this.generation + 1, Math.floor(this.#clock.wallMs()));
     const text = record === undefined ? "" : encodeSite(record);

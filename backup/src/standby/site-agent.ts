@@ -13,6 +13,7 @@ import type { Cut } from "../cut/cut.js";
 import { listHeads } from "../repository/chain.js";
 import { parseChain } from "../repository/names.js";
 import { SiteReader, bestInformed, currentEpoch, siteOf, type SiteRecord } from "../repository/sites.js";
+import { AgentClaim } from "./agent-claim.js";
 import { Archiver } from "./archiver.js";
 import { isCopiedIn } from "./foreign-epochs.js";
 import { HANDOVER_POLL_MS } from "./handover.js";
@@ -27,7 +28,10 @@ const INTERVALS_PER_SEARCH = 12;
 const CALL_TIMEOUT_MS = 15_000;
 /** Backups must not depend on the first region, which has the record. */
 const RECORD_WAIT_MS = 3_000;
-const UNNOTICED = "the primary has not noticed this standby yet, which takes a minute from release 0.3.0 on";
+const UNNOTICED =
+  "the primary has not noticed this standby yet, so it cannot hand over. If this lasts over a minute, check that its backup agent runs and has version 0.3.0 or later";
+const REPLACED =
+  "a backup agent that started later has asked for another role or location, so this one changes no role: stop one of the two, and restart the other";
 const OTHER_USERS = "the primary has other users or grants than this standby, which keeps its own when it is promoted";
 
 export interface SiteAgentOptions extends AgentOptions, RoleOptions {
@@ -40,6 +44,7 @@ export class SiteAgent {
   readonly #archiver: Archiver;
   readonly #reader: SiteReader;
   readonly #failures: TaskFailures;
+  readonly #claim: AgentClaim;
   #local: { readonly site: LocalSite; readonly roles: Roles } | undefined;
   #sites: readonly SiteRecord[] = [];
   #isLoaded = false;
@@ -49,6 +54,9 @@ export class SiteAgent {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
     this.#reader = new SiteReader(this.#options.repository);
     this.#failures = new TaskFailures(options.env, options.signal);
+    const { isStandby = false, isDrill = false, failoverFromEpoch = 0 } = options;
+    const settings = [isStandby, isDrill, failoverFromEpoch, options.repository.store.location];
+    this.#claim = new AgentClaim(options.env.clock, JSON.stringify(settings));
     // A promoted standby's backups continue those of its predecessor, as a restored cluster's do.
     const take = async (signal?: AbortSignal): Promise<Cut> => {
       const cut = await options.cuts.take(signal);
@@ -169,7 +177,7 @@ export class SiteAgent {
 
   async #connect(): Promise<{ site: LocalSite; roles: Roles }> {
     const { connect, env, signal } = this.#options;
-    const site = new LocalSite(await connect(), env.clock, { signal, timeoutMs: CALL_TIMEOUT_MS });
+    const site = new LocalSite(await connect(), env.clock, { signal, timeoutMs: CALL_TIMEOUT_MS }, this.#claim);
     return { site, roles: new Roles(site, this.#archiver, this.#reader, this.#options) };
   }
 
@@ -177,6 +185,10 @@ export class SiteAgent {
     await site.load();
     this.#isLoaded = true;
     if (site.stored === undefined && this.#options.isStandby !== true) this.#archiver.start();
+    if (!this.#claim.isSuperseded(site.stored?.agent)) return;
+    // A primary's backups go on, in case the other agent is gone.
+    if (site.stored?.role !== "Primary") this.#archiver.stop();
+    throw refusal("OPERATION_REFUSED", REPLACED);
   }
 
   /** Opens stores that have started closed, unless the location has, or may have, a later epoch. */

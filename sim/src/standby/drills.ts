@@ -73,10 +73,6 @@ export async function endDrill(sites: Sites, clients: SiteClients): Promise<void
   const [primary, standby] = sites;
   useBucket(standby);
   await follow(sites);
-  // A paused agent may wake and begin the drill again, until the current one ends it.
-  standby.agents.aim(0);
-  await standby.until("an old agent lives on", () => (standby.agents.lingering > 0 ? "it is paused" : ""));
-  standby.agents.restart();
   await untilStatus(standby, "Standby", "Following");
   await untilStatus(primary, "Primary", "Serving");
   clients.setTimeline(standby, clients.timelineOf(primary));

@@ -37,8 +37,6 @@ export class SiteAgents {
   /** Replaces options of the agents that start from now on. */
   overrides: Partial<ConstructorParameters<typeof SiteAgent>[0]> = {};
   flags: Flags = { isStandby: false };
-  /** Agents that have been replaced, and may still act on their old flags. */
-  lingering = 0;
   readonly #cluster: SmallCluster;
   readonly #repository: Repository;
   #current: AgentProcess | undefined;
@@ -61,6 +59,14 @@ export class SiteAgents {
     this.flags = flags;
     this.#isStopped = false;
     this.#start();
+  }
+
+  /** Like `restart`, but the old agent runs on, as on a node that is cut off from Kubernetes. Returns that agent. */
+  startAnother(flags: Flags): SiteAgent | undefined {
+    const old = this.#current?.agent;
+    this.#current = undefined;
+    this.restart(flags);
+    return old;
   }
 
   stop(): void {
@@ -151,11 +157,7 @@ export class SiteAgents {
     env.logger.log("info", fault, { pauseMs });
     queue.plan(delayMs, () => (pauseMs === 0 ? env.kill() : env.pause(pauseMs)));
     // A paused agent wakes with its old flags, and runs beside its successor for a while.
-    this.lingering++;
-    later(pauseMs + 200, pauseMs + 1_500, () => {
-      env.kill();
-      this.lingering--;
-    });
+    later(pauseMs + 200, pauseMs + 1_500, () => env.kill());
     later(10, 300, () => this.#start());
   }
 }

@@ -15,7 +15,10 @@ const SOMETIMES = {
     ...["Primary", "Demoting", "Standby", "Promoting"].flatMap((role) => [`kill ${role}`, `pause ${role}`]),
   ],
   failover: ["primaryDown", "primaryCutOff", "primaryAlive", "divergedWrites", "kill Fenced"],
-  drill: ["drill", "improvisedDrill", "primaryDown", "primaryAlive", "kill Drill"],
+  drill: [
+    ...["drill", "improvisedDrill", "kill Drill", "pause Drill", "revertedWhileDemoting"],
+    ...["primaryDown", "primaryCutOff", "primaryAlive"],
+  ],
 };
 
 /** Returns the names that were counted. Steps are cut to their role: hitting each one takes hundreds of seeds. */

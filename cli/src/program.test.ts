@@ -446,6 +446,11 @@ describe("rheactl", () => {
     assert.deepEqual(set, { regionMaxKeys: 100, schedulingPaused: true });
     assert.match(out, /^regionMaxKeys +100$/m);
     assert.match(out, /^restore +unfinished, from b1: clients are refused/m);
+    const info = await admin.clusterInfo();
+    admin.clusterInfo = async () => ({ ...info, restore: { backup: "standby", since: 5, atBootstrap: false } });
+    assert.match((await rheactl(["cluster"])).out, /^closed +the cluster is a standby/m);
+    admin.clusterInfo = async () => ({ ...info, restore: { backup: "standby", since: 0, atBootstrap: false } });
+    assert.match((await rheactl(["cluster"])).out, /^closed +the cluster has a standby, and is closed until/m);
     assert.match((await rheactl(["cluster", "--set", "nope=1"])).err, /unknown key, expected one of replicas, /);
   });
 

@@ -82,7 +82,14 @@ export type { KeyspaceAdmin, KeyspaceChange, KeyspaceRef, NewKeyspace } from "./
 export type { RecoveredRegion, RecoveryAdmin, RecoveryOptions, RecoveryPlan, RecoveryStore } from "./recovery/api.js";
 export type { StoreKept } from "./admin/retained-data.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
-export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState, PrimaryCheck, STANDBY_GATE } from "@rhea/proto";
+export {
+  CLUSTER_SETTINGS,
+  KEYSPACE_SETTINGS,
+  KeyspaceState,
+  PrimaryCheck,
+  STANDBY_GATE,
+  awaitsPrimaryCheck,
+} from "@rhea/proto";
 export type {
   ClientCas,
   ClientCasInit,

@@ -124,7 +124,7 @@ export {
 } from "./timing.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
 export { STANDBY_CALLS, standbyCallsOf, type StandbyCalls, type StoredRow } from "./standby-calls.js";
-export { DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE } from "./standby.js";
+export { CHECK_GATE, DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE, awaitsPrimaryCheck } from "./standby.js";
 export { OPENING_PHASES, PROTOCOL_VERSION, UNKNOWN_TXN_OPS } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";

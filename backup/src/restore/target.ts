@@ -3,9 +3,11 @@ import type { RheaClient } from "@rhea/client";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import {
   KeyspaceState,
+  NOT_CHECKED,
   NOT_PRIMARY,
   RAISE_LEVEL,
   STANDBY_GATE,
+  awaitsPrimaryCheck,
   type ClusterInfoResponse,
   type KeyspaceInfo,
 } from "@rhea/proto";
@@ -68,7 +70,8 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
     const why = `the cluster is at feature level ${info.featureLevel}, and a restore needs ${RAISE_LEVEL}`;
     throw new RheaError("VERSION_UNSUPPORTED", `${why}: upgrade all stores and PD members`);
   }
-  if (info.restore?.backup === STANDBY_GATE) throw new RheaError("OPERATION_REFUSED", NOT_PRIMARY);
+  if (info.restore?.backup === STANDBY_GATE)
+    throw new RheaError("OPERATION_REFUSED", awaitsPrimaryCheck(info) ? NOT_CHECKED : NOT_PRIMARY);
   if (info.restore !== null && scope.kind !== "cluster")
     throw new RheaError(
       "OPERATION_REFUSED",

@@ -137,7 +137,7 @@ async function abort(context: CommandContext, { yes = false }: RestoreFlags): Pr
   if (restore?.backup === STANDBY_GATE)
     throw new RheaError(
       "OPERATION_REFUSED",
-      "the cluster is closed because it is not the primary: see rheactl standby",
+      "no restore is pending: the cluster is closed because it is or has a standby; see rheactl standby",
     );
   if (restore === null)
     return printText(context, { result: "not-restoring" }, "no restore is pending: nothing was changed\n");

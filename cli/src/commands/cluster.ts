@@ -2,6 +2,8 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import {
   CLUSTER_SETTINGS,
+  STANDBY_GATE,
+  awaitsPrimaryCheck,
   keyspaceAt,
   peerRoleName,
   stepKindName,
@@ -14,7 +16,7 @@ import {
   type StoreInfo,
 } from "@rhea/client";
 import { healthText, scanRegions } from "@rhea/dashboard/cluster";
-import { describeSlowCause, isLowOnSpace } from "@rhea/proto";
+import { NOT_CHECKED, NOT_PRIMARY, describeSlowCause, isLowOnSpace } from "@rhea/proto";
 import { warn } from "../diagnostics.js";
 import { bytesText, durationText, keyText } from "../output.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
@@ -91,6 +93,8 @@ export async function cluster(context: CommandContext, options: { readonly set?:
 
 function restoreText({ restore, restoredFrom }: ClusterInfoResponse): [string, string][] {
   if (!restore) return restoredFrom ? [["restored from", restoredFrom]] : [];
+  if (restore.backup === STANDBY_GATE)
+    return [["closed", `${awaitsPrimaryCheck({ restore }) ? NOT_CHECKED : NOT_PRIMARY}; see rheactl standby`]];
   const state = restore.backup === "" ? "not begun" : `unfinished, from ${restore.backup}`;
   return [["restore", `${state}: clients are refused until rheactl restore has finished`]];
 }

@@ -4,11 +4,11 @@
  */
 import { RheaError, TaskQueue } from "@rhea/common";
 import {
+  CHECK_GATE,
   DRILL_LEVEL,
   DRILL_MARK,
   PrimaryCheck,
   RAISE_LEVEL,
-  STANDBY_GATE,
   needsLevel,
   type PdBootstrapRecord,
   type SetRestoreRequest,
@@ -17,7 +17,6 @@ import type { Records } from "../metadata/index.js";
 import type { SessionTable } from "./sessions.js";
 
 const MAX_BACKUP_LENGTH = 4_096;
-const AWAITING_CHECK = { backup: STANDBY_GATE, since: 0, atBootstrap: false };
 
 /**
  * `restore` is null while the cluster is open. Its `backup` is empty if the cluster was bootstrapped closed and no
@@ -48,7 +47,7 @@ export class RestoreGate {
   /** What callers see. Stores that await their primary check close the cluster as a standby's gate does. */
   get effective(): RestoreState & { readonly primaryCheck: PrimaryCheck } {
     const { primaryCheck } = this.#pd.sessions;
-    const closed = primaryCheck === PrimaryCheck.CHECK_PENDING ? AWAITING_CHECK : null;
+    const closed = primaryCheck === PrimaryCheck.CHECK_PENDING ? CHECK_GATE : null;
     return { ...this.#state, restore: this.#state.restore ?? closed, primaryCheck };
   }
 

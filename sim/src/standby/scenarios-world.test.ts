@@ -4,13 +4,14 @@ import {
   backupOnce,
   cutSource,
   decideBootstrap,
+  inspectTarget,
   memoryObjectStore,
   readStandbyStatus,
   type ObjectStore,
 } from "@rhea/backup";
 import { createClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
-import { FEATURE_LEVEL, standbyCallsOf } from "@rhea/proto";
+import { FEATURE_LEVEL, awaitsPrimaryCheck, standbyCallsOf } from "@rhea/proto";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { regionOf } from "../keyspaces/keyspace-cluster.js";
 import { finishCall, waitFor } from "../merges/merge-context.js";
@@ -96,13 +97,16 @@ describe("a simulated primary with a standby", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
 
   it("starts closed until it has read the bucket, or is forced open", async () => {
-    const { a, follow } = await start();
+    const { a, b, follow } = await start();
     await follow();
     a.agents.failureRatio = 2;
     restart(a);
     await says(a, /closed since its start.*--force-open/);
     assert.equal(await serves(a), false);
     await assert.rejects(run(a, a.client.getTimestamp({ timeoutMs: 300 })), /has a standby, and is closed/);
+    assert.ok(awaitsPrimaryCheck(await run(a, a.admin.clusterInfo())));
+    assert.ok(!awaitsPrimaryCheck(await run(b, b.admin.clusterInfo())));
+    await assert.rejects(run(a, inspectTarget(agentClient(a), { kind: "cluster" })), /has a standby, and is closed/);
     await run(a, standbyCallsOf(agentClient(a)).confirmPrimary(false, {}));
     assert.equal(await serves(a), true);
   });
@@ -237,6 +241,32 @@ describe("a simulated standby", function () {
     b.agents.failureRatio = 0;
     await reports(b, "Serving");
     assert.deepEqual([await get(b, "k01"), await get(b, "k02")], ["first", "later"]);
+  });
+
+  it("is not opened for a drill again by an agent that has been replaced", async () => {
+    const { b, follow } = await start();
+    await follow();
+    b.agents.restart(DRILL);
+    await reports(b, "Drill");
+    const old = b.agents.startAnother({ isStandby: true });
+    await reports(b, "Following");
+    const fences = new Fences(b);
+    assert.equal(await waitFor(b, 3_000, () => fences.findOpenKey() !== undefined), false);
+    assert.match(old?.status().standby?.message ?? "", /agent that started later has asked for another role/);
+  });
+
+  it("stops asking for a reverted switchover although the replaced agent runs on", async () => {
+    const { a, b, follow } = await start();
+    await follow();
+    b.agents.restart({ isStandby: false });
+    await reports(b, "WaitingForPrimary");
+    b.agents.startAnother({ isStandby: true });
+    await reports(b, "Following");
+    await pass(b, 1_000);
+    const published = await namesIn(a.repository.store, "sites/2/");
+    a.agents.restart({ isStandby: true });
+    await pass(a, 3_000);
+    assert.deepEqual([a.agents.status?.epoch, await namesIn(a.repository.store, "sites/2/")], [1, published]);
   });
 
   it("copies and follows a bucket whose large objects arrive late", async () => {

@@ -1,4 +1,11 @@
-import { KEYSPACE_SETTINGS, KeyspaceState, STANDBY_GATE, type Admin, type KeyspaceInfo } from "@rhea/client";
+import {
+  KEYSPACE_SETTINGS,
+  KeyspaceState,
+  STANDBY_GATE,
+  awaitsPrimaryCheck,
+  type Admin,
+  type KeyspaceInfo,
+} from "@rhea/client";
 import type { KeyspaceRow, Keyspaces, TenantUsage } from "../../api.js";
 import type { RegionSummary } from "../../cluster/regions.js";
 import { Cached, waitBriefly } from "../cached.js";
@@ -83,7 +90,7 @@ export class KeyspacesView {
     const page = paginate(matching, query, PAGE_SIZE);
     const intervalMs = Math.max(DESCRIBE_MS.min, DESCRIBE_MS.perRow * page.rows.length);
     // A standby does not load its keyspaces.
-    const isStandby = info.restore?.backup === STANDBY_GATE;
+    const isStandby = info.restore?.backup === STANDBY_GATE && !awaitsPrimaryCheck(info);
     if (!isStandby) await waitBriefly(page.rows.map(({ name }) => this.#description(name).refresh(intervalMs)));
     return {
       ...page,

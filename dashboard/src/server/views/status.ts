@@ -1,5 +1,5 @@
 /** The header of every view: the cluster's health, and whether PD is reachable. */
-import { STANDBY_GATE } from "@rhea/client";
+import { STANDBY_GATE, awaitsPrimaryCheck } from "@rhea/client";
 import type { Health, RegionState, Status } from "../../api.js";
 import type { CommandBuilder } from "../commands.js";
 import type { Monitor, Snapshot } from "../monitor.js";
@@ -23,6 +23,10 @@ function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
   const outages = [
     regions.length === 0 && { message: "The cluster has no regions yet: start its stores" },
     Boolean(info.restore) && !isStandby && { message: "Clients are refused until the restore has finished" },
+    awaitsPrimaryCheck(info) && {
+      message: "Clients are refused until the backup agent has read that no failover has replaced this cluster",
+      command: command("See what the cluster waits for", "standby"),
+    },
     noQuorum > 0 && {
       message: `Regions without a quorum: ${share(noQuorum)}. ${ONLY_PD_VIEW}`,
       command: command("If the stores are lost for good, preview a recovery", "recover", "--dry-run"),

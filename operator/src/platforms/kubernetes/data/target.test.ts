@@ -63,6 +63,8 @@ describe("a RheaData of a standby", () => {
     const object = { metadata, spec: { clusterName: "demo", prefix: "app/" } };
     const target = await findTarget(deps, object, new AbortController().signal);
     assert.equal(target.kind === "refused" && target.reason, "ClusterNotReady");
+    const kept = await findTarget(deps, { ...object, metadata: { namespace: "ns" } }, new AbortController().signal);
+    assert.match(JSON.stringify(kept), /starting or changing its role/);
   });
 
   it("waits, and then succeeds the other cluster's namespace, but no tenant", async () => {

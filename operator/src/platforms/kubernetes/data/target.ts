@@ -65,6 +65,8 @@ export async function findTarget(
   );
   if (isSwitching && metadata?.deletionTimestamp !== undefined)
     return problem("ClusterNotReady", `the deletion waits until RheaCluster ${key} has changed its role`);
+  if (isSwitching)
+    return problem("Standby", `RheaCluster ${key} is starting or changing its role: see its Primary condition`);
   if (isStandby)
     return problem("Standby", `RheaCluster ${key} is not the primary: the keys are applied after its promotion`);
   if (isPaused) return problem("ClusterPaused", `RheaCluster ${key} is not in mode Reconcile`);

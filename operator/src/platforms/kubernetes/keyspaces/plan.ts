@@ -70,7 +70,9 @@ function planOnStandby(observed: ObservedKeyspace, cluster: ObservedCluster): St
     checkClientCa(spec) ??
     readiness(
       "Standby",
-      `RheaCluster ${spec.clusterName} is not the primary: the keyspace is served after its promotion`,
+      cluster.isSwitching
+        ? `RheaCluster ${spec.clusterName} is starting or changing its role: see its Primary condition`
+        : `RheaCluster ${spec.clusterName} is not the primary: the keyspace is served after its promotion`,
     )
   );
 }

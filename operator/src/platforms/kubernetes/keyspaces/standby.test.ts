@@ -32,6 +32,8 @@ describe("a RheaKeyspace of a standby", () => {
     const fixture = await new KeyspaceFixture().start();
     await fixture.reconcile();
     fixture.setRole("Demoting");
+    assert.equal(await fixture.reconcile(), "Standby");
+    assert.match(fixture.object()?.status?.conditions?.[0]?.message ?? "", /starting or changing its role/);
     await fixture.remove(KEYSPACES, "a");
     assert.equal(await fixture.reconcile(), "Preparing");
     fixture.setRole("Primary");

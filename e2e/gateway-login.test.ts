@@ -137,6 +137,19 @@ describe("a gateway under TLS", function () {
     assert.ok(!gateway.said().includes(handle));
   });
 
+  it("keeps each user's idempotency keys apart", async () => {
+    const time = Date.now().toString(16).padStart(12, "0");
+    const key = { "idempotency-key": `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000` };
+    const take = async (user: string, name: string) => {
+      const headers = { ...(bearer(user).headers as object), ...key };
+      return text(await send(`/v1/sequences/${name}`, { method: "POST", headers }));
+    };
+    setUsers("bob");
+    await untilGets(bearer("bob"), /^200 bob/, "bob/1");
+    for (const user of ["ada", "bob", "ada", "bob"]) assert.match(await take(user, `${user}/n`), /"start":0/);
+    assert.match(await take("bob", "ada/n"), /IDEMPOTENCY_KEY_REUSED/);
+  });
+
   it("takes tokens and health checks through the nginx example (needs nginx)", async function () {
     if (!areInstalled("nginx")) this.skip();
     const { host } = new URL(url);

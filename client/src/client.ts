@@ -1,6 +1,6 @@
 /** Assembles a client from its parts: the public calls, the sender that delivers them, the router and the PD client. */
 import { RheaError, sleep, retry } from "@rhea/common";
-import { STANDBY_CALLS, type Store } from "@rhea/proto";
+import { IDEMPOTENCY, STANDBY_CALLS, type Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
 import { DATA_CALLS } from "./arguments/data-calls.js";
@@ -10,6 +10,7 @@ import { createCacheCalls } from "./cache/running-cache.js";
 import { createAtomicCalls, type AtomicCalls } from "./calls/atomic.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
+import { createIdempotentCalls } from "./calls/idempotent.js";
 import { createInvokeCalls, type InvokeCalls } from "./calls/invoke.js";
 import type { CallContext } from "./calls/call-context.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
@@ -175,7 +176,10 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
       locks.close();
     },
   };
-  return Object.assign(withChecks(client, DATA_CALLS), { [STANDBY_CALLS]: new RoutedStandbyCalls(ctx, pd) });
+  return Object.assign(withChecks(client, DATA_CALLS), {
+    [STANDBY_CALLS]: new RoutedStandbyCalls(ctx, pd),
+    [IDEMPOTENCY]: createIdempotentCalls(ctx),
+  });
 }
 
 /** Creates only the admin API. Throws INVALID_ARGUMENT for wrong options. */

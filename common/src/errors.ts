@@ -61,6 +61,18 @@ export const ERROR_CODES = {
     retryable: false,
     when: "the store no longer has a write's answer, or the client's clock is far off; it may have been applied",
   },
+  IDEMPOTENCY_KEY_REUSED: {
+    grpc: 9,
+    exit: 1,
+    retryable: false,
+    when: "an HTTP request has the Idempotency-Key of another request; it was not applied",
+  },
+  IDEMPOTENCY_KEY_EXPIRED: {
+    grpc: 9,
+    exit: 1,
+    retryable: false,
+    when: "the result for an HTTP request's Idempotency-Key is no longer kept; an earlier attempt may have been applied",
+  },
   CORRUPTION: { grpc: 15, exit: 6, retryable: false, when: "a checksum or a structural check of stored data failed" },
   DISK_LOST: { grpc: 9, exit: 7, retryable: false, when: "a known store or member came back without its identity" },
   STALE_IDENTITY: {

@@ -5,3 +5,4 @@ export { createMetrics } from "./process/metrics.js";
 export { ROUTES } from "./routes/index.js";
 export { GATEWAY_CONFIG } from "./process/config.js";
 export { startGateway } from "./process/start-gateway.js";
+export { IDEMPOTENCY_HEADER } from "./http/idempotency.js";

@@ -673,6 +673,7 @@ export declare const CommandKind: {
   readonly CMD_COMPARE_AND_WRITE_ALL: 17;
   readonly CMD_TRANSACTION: 18;
   readonly CMD_INVOKE: 20;
+  readonly CMD_CLAIM: 21;
   readonly CMD_SPLIT: 32;
   readonly CMD_MERGE_PREPARE: 33;
   readonly CMD_MERGE_COMMIT: 34;
@@ -947,6 +948,7 @@ export interface Command {
   withRevisions: boolean;
   txn: TxnStep | null;
   handler: string;
+  idempotency: Idempotency | null;
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -972,8 +974,18 @@ export interface CommandInit {
   readonly withRevisions?: boolean | undefined;
   readonly txn?: TxnStepInit | null | undefined;
   readonly handler?: string | undefined;
+  readonly idempotency?: IdempotencyInit | null | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
+export interface Idempotency {
+  fingerprint: Uint8Array;
+  provisional: boolean;
+}
+export interface IdempotencyInit {
+  readonly fingerprint?: Uint8Array | undefined;
+  readonly provisional?: boolean | undefined;
+}
+export declare const Idempotency: MessageCodec<Idempotency, IdempotencyInit>;
 export interface ProcedureName {
   name: string;
   version: number;
@@ -1169,6 +1181,7 @@ export interface CommandResult {
   revision: number;
   regions: Region[];
   lockOwner: LockOwner | null;
+  repeated: boolean;
 }
 export interface CommandResultInit {
   readonly error?: ErrorInit | null | undefined;
@@ -1179,6 +1192,7 @@ export interface CommandResultInit {
   readonly revision?: number | undefined;
   readonly regions?: readonly RegionInit[] | undefined;
   readonly lockOwner?: LockOwnerInit | null | undefined;
+  readonly repeated?: boolean | undefined;
 }
 export declare const CommandResult: MessageCodec<CommandResult, CommandResultInit>;
 export interface KeyReservation {

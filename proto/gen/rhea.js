@@ -1198,7 +1198,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_INVOKE":20,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_INVOKE":20,"CMD_CLAIM":21,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -1626,6 +1626,7 @@ function readCommand(r) {
   let $withRevisions = false;
   let $ifRevision = null;
   let $handler = "";
+  let $idempotency = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1652,12 +1653,13 @@ function readCommand(r) {
       case 192: $withRevisions = r.bool(); break;
       case 200: $ifRevision = r.uint64(); break;
       case 210: $handler = r.stringVerify(); break;
+      case 322: { const end = r.enter(); $idempotency = readIdempotency(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler, idempotency: $idempotency };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler, idempotency: $idempotency }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1681,9 +1683,30 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($withRevisions != null && $withRevisions !== false) w.uint32(192).bool($withRevisions);
   if ($ifRevision != null) w.uint32(200).uint64($ifRevision);
   if ($handler != null && $handler !== "") w.uint32(210).string($handler);
+  if ($idempotency != null) writeIdempotency($idempotency, w.uint32(322).fork()).ldelim();
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
+
+function readIdempotency(r) {
+  let $fingerprint = NO_BYTES;
+  let $provisional = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $fingerprint = r.bytes(); break;
+      case 16: $provisional = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { fingerprint: $fingerprint, provisional: $provisional };
+}
+function writeIdempotency({ fingerprint: $fingerprint, provisional: $provisional }, w = new Writer()) {
+  if ($fingerprint != null && $fingerprint.length > 0) w.uint32(10).bytes($fingerprint);
+  if ($provisional != null && $provisional !== false) w.uint32(16).bool($provisional);
+  return w;
+}
+export const Idempotency = { encode: writeIdempotency, decode: (bytes) => readIdempotency(readerOf(bytes)) };
 
 function readProcedureName(r) {
   let $name = "";
@@ -2079,6 +2102,7 @@ function readCommandResult(r) {
   let $revision = 0;
   let $regions = [];
   let $lockOwner = null;
+  let $repeated = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2090,12 +2114,13 @@ function readCommandResult(r) {
       case 48: $revision = r.uint64(); break;
       case 58: { const end = r.enter(); $regions.push(readRegion(r)); r.leave(end); break; }
       case 66: { const end = r.enter(); $lockOwner = readLockOwner(r); r.leave(end); break; }
+      case 160: $repeated = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions, lockOwner: $lockOwner };
+  return { error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions, lockOwner: $lockOwner, repeated: $repeated };
 }
-function writeCommandResult({ error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions, lockOwner: $lockOwner }, w = new Writer()) {
+function writeCommandResult({ error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions, lockOwner: $lockOwner, repeated: $repeated }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($value != null) w.uint32(18).bytes($value);
   if ($applied != null && $applied !== false) w.uint32(24).bool($applied);
@@ -2104,6 +2129,7 @@ function writeCommandResult({ error: $error, value: $value, applied: $applied, s
   if ($revision != null && $revision !== 0) w.uint32(48).uint64($revision);
   if ($regions != null) for (let i = 0; i < $regions.length; i++) writeRegion($regions[i], w.uint32(58).fork()).ldelim();
   if ($lockOwner != null) writeLockOwner($lockOwner, w.uint32(66).fork()).ldelim();
+  if ($repeated != null && $repeated !== false) w.uint32(160).bool($repeated);
   return w;
 }
 export const CommandResult = { encode: writeCommandResult, decode: (bytes) => readCommandResult(readerOf(bytes)) };

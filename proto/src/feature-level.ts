@@ -106,6 +106,8 @@ export const RANGE_TOMBSTONES_LEVEL = 10;
 export const STANDBY_LEVEL = 11;
 /** From this level on clients can invoke the handlers of embedded nodes. */
 export const HANDLERS_LEVEL = 12;
+/** From this level on commands can carry an idempotency key, and regions store those keys. */
+export const IDEMPOTENCY_LEVEL = 12;
 /** From this level on a cluster with a standby starts closed, and a standby can be opened for a drill. */
 export const DRILL_LEVEL = 12;
 

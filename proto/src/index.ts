@@ -43,6 +43,7 @@ export {
   LATENCY_PING_LEVEL,
   LEARNERS_LEVEL,
   HANDLERS_LEVEL,
+  IDEMPOTENCY_LEVEL,
   LOCKS_LEVEL,
   LOCK_INSPECTION_LEVEL,
   MANUAL_ALARM_LEVEL,
@@ -123,6 +124,16 @@ export {
   STORE_REPORT_MS,
 } from "./timing.js";
 export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
+export {
+  FINGERPRINT_BYTES,
+  IDEMPOTENCY,
+  idempotentCallsOf,
+  type IdempotencyKey,
+  type IdempotentCalls,
+  type IdempotentLockOptions,
+  type IdempotentLockResult,
+  type IdempotentOptions,
+} from "./idempotent-calls.js";
 export { STANDBY_CALLS, standbyCallsOf, type StandbyCalls, type StoredRow } from "./standby-calls.js";
 export { CHECK_GATE, DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE, awaitsPrimaryCheck } from "./standby.js";
 export { OPENING_PHASES, PROTOCOL_VERSION, UNKNOWN_TXN_OPS } from "./store-protocol.js";

@@ -1,5 +1,5 @@
 // The HTTP API, as a reference page and as a list.
-import { COMMON_RESPONSES, KEY_PARAMETER, PROBLEM, ROUTES, STATUSES } from "@rhea/gateway";
+import { COMMON_RESPONSES, IDEMPOTENCY_HEADER, KEY_PARAMETER, PROBLEM, ROUTES, STATUSES } from "@rhea/gateway";
 import { code, page, prose, range, table } from "./markdown.mjs";
 
 /** @typedef {NonNullable<(typeof ROUTES)[number]["body"]>} Schema */
@@ -31,6 +31,7 @@ export function httpItems() {
   return [
     ...Object.entries(STATUSES).map(([name, status]) => `problem ${name}: ${status}`),
     ...fieldsOf("problem", PROBLEM.properties).map(item),
+    ...fieldsOf("header", IDEMPOTENCY_HEADER).map((field) => `every write ${item(field)}`),
     ...ROUTES.flatMap((route) =>
       [
         `operation ${route.operation}`,
@@ -72,7 +73,8 @@ export function httpPage() {
     "Start with [the guide](../guides/http.md). A gateway serves this reference as OpenAPI 3.1 at `/openapi.json`.",
     `- \`{key}\`: ${KEY_PARAMETER.description} With \`?keyEncoding=base64url\`, it is base64url.\n` +
       "- A JSON field of the type bytes is a string. For bytes that are not UTF-8, its name ends in `Base64`.\n" +
-      "- Every GET except a watch also works as HEAD.",
+      "- Every GET except a watch also works as HEAD.\n" +
+      `- Every other method takes the header \`Idempotency-Key\`. ${IDEMPOTENCY_HEADER["Idempotency-Key"].description} "Retry" below is about requests without it.`,
     ...ROUTES.flatMap((route) => [
       `## ${route.summary}`,
       `    ${route.method} ${route.path}`,
@@ -87,7 +89,7 @@ export function httpPage() {
     statusList(COMMON_RESPONSES),
     "An error's body is `application/problem+json`:",
     fieldsTable("Field", fieldsOf("", PROBLEM.properties)),
-    "An unknown outcome has status 504. Otherwise the code decides, and [codes](errors.md) that are not listed here have 503.",
+    "An unknown outcome has status 504, unless the `Idempotency-Key` has expired. Otherwise the code decides, and [codes](errors.md) that are not listed here have 503.",
     table(
       ["Code", "Status"],
       Object.entries(STATUSES)

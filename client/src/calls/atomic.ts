@@ -12,7 +12,7 @@ import type { CallOptions, TtlOptions } from "../options.js";
 import { ReadCall } from "../snapshots/read-call.js";
 import { checkRangeLimits, tokenCheck } from "../transactions/range-check.js";
 import type { Version, VersionCondition } from "../version.js";
-import type { CallContext } from "./call-context.js";
+import { idempotencyOf, type CallContext } from "./call-context.js";
 import { evaluateByRead, isPlainRead, type Evaluation } from "./read-only-transaction.js";
 import {
   deleteOf,
@@ -141,7 +141,7 @@ function evaluate(
   options?: CommitOptions,
 ): Promise<Evaluation> {
   if (entries.length === 0) return Promise.resolve({ ok: true, values: [] });
-  if (!isPlainRead(entries)) return evaluateInLog(ctx, entries, options);
+  if (!isPlainRead(entries) || idempotencyOf(options) !== undefined) return evaluateInLog(ctx, entries, options);
   return ReadCall.run(
     ctx,
     "atomic",

@@ -7,10 +7,12 @@ import {
   Command,
   CommandKind,
   CommandResult,
+  IDEMPOTENCY,
   LIMITS,
   maxKeysOf,
   toBytes,
   type CommandInit,
+  type IdempotencyKey,
   type KvResult,
   type ReadResult,
 } from "@rhea/proto";
@@ -41,10 +43,14 @@ export const EARLIER_MS = Symbol("earlierMs");
 export interface StepOptions extends CallOptions {
   /** The time that the call has used, so that a timeout's message can give the total. */
   readonly [EARLIER_MS]?: number;
+  readonly [IDEMPOTENCY]?: IdempotencyKey | undefined;
 }
+
+export const idempotencyOf = (options: StepOptions | undefined): IdempotencyKey | undefined => options?.[IDEMPOTENCY];
 
 export function submit(ctx: CallContext, operation: Operation, options: StepOptions | undefined): void {
   operation.earlierMs = options?.[EARLIER_MS] ?? 0;
+  operation.idempotency = idempotencyOf(options);
   ctx.sender.submit(operation, timeoutOf(options, ctx.options.timeoutMs), options?.signal ?? undefined);
 }
 
@@ -71,6 +77,11 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
       "BATCH_TOO_LARGE",
       `${operation.name}: ${keys} keys in one command, ${maxKeys} are allowed: send it in parts`,
     );
+  if (operation.idempotency !== undefined) {
+    const { id: clientId, issuedAt, fingerprint, isProvisional: provisional } = operation.idempotency;
+    setCommand(operation, { ...body, clientId, issuedAt, idempotency: { fingerprint, provisional } });
+    return;
+  }
   let { identity } = operation;
   if (identity === undefined) {
     const session = ctx.sender.sessions.current(ctx.clock.monotonicMs());
@@ -119,8 +130,9 @@ export function setCommand(operation: Operation, init: CommandInit): void {
 }
 
 /** Reads the outcome of a command. Throws the error that it had at apply. */
-export function commandResult(result: KvResult): CommandResult {
+export function commandResult(result: KvResult, operation?: Operation): CommandResult {
   const decoded = CommandResult.decode(result.commandResult);
+  if (decoded.repeated) operation?.idempotency?.onRepeat?.();
   if (decoded.error !== null) throw errorFromWire(decoded.error);
   return decoded;
 }

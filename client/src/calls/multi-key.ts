@@ -107,7 +107,7 @@ function rangeDeletion(first: Key | RangeDeletion | undefined, second: unknown, 
   if (range === first && (prefix ?? start ?? end) === undefined)
     throw new RheaError("INVALID_ARGUMENT", 'deleteRange: give prefix, start or end; { prefix: "" } deletes all keys');
   const { timeoutMs = range.timeoutMs, signal = range.signal } = options;
-  return { prefix: prefix === undefined ? undefined : encodeBound(prefix), start, end, timeoutMs, signal };
+  return { ...options, prefix: prefix === undefined ? undefined : encodeBound(prefix), start, end, timeoutMs, signal };
 }
 
 /** Writes region by region, and says whether all of them applied their part. Throws PartialWriteError. */

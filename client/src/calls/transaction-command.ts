@@ -20,7 +20,7 @@ import { encodeKey, encodeValue, quoteKey, type Key, type Value } from "../keys.
 import { ttlOf, type CallOptions, type TtlOptions } from "../options.js";
 import { encodeVersion, parseVersion, versionsUnsupported, type ParsedVersion, type Version } from "../version.js";
 import { crossRegionOperation } from "./atomic-command.js";
-import { submit, type CallContext, type CommandBody } from "./call-context.js";
+import { idempotencyOf, submit, type CallContext, type CommandBody } from "./call-context.js";
 
 /** One operation. `version` stands in for the `revision` of a TXN_CHECK_REVISION. */
 export type TransactionEntry = KeyValueInit & {
@@ -107,7 +107,7 @@ export function sendTransaction(
     withRevisions,
   });
   const keys = entries.map((entry) => toLatin1(highestKeyOf(entry)));
-  const call = { name, keys, command, isReadOnly: !entries.some(isWrite) };
+  const call = { name, keys, command, isReadOnly: !entries.some(isWrite) && idempotencyOf(options) === undefined };
   return new Promise((resolve, reject) => {
     const fail = (error: RheaError): void =>
       reject(error.message.includes(UNKNOWN_TXN_OPS) ? unsupported(entries, error) : error);

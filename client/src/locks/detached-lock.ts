@@ -10,7 +10,7 @@ import type { CallOptions } from "../options.js";
 import { decodeToken, encodeToken } from "../token.js";
 import { TRUSTED_RATIO } from "./held-lease.js";
 import { resolveLease } from "./lock-options.js";
-import { LockRequests } from "./lock-requests.js";
+import { LockRequests, type LockResponse } from "./lock-requests.js";
 
 /** The result of `Lock.detach`. */
 export interface DetachedLock {
@@ -49,15 +49,34 @@ function decodeHandle(handle: string): { readonly acquirer: Buffer; readonly cla
   throw new RheaError("INVALID_ARGUMENT", "handle: this is not a lock's handle, or only a part of one");
 }
 
+/** How long from now a holder may rely on the lease that a command, sent at monotonic `sentMs`, began or renewed. */
+export async function trustedMs(
+  { clock }: CallContext,
+  requests: LockRequests,
+  { isRepeat, revision }: LockResponse,
+  { sentMs, leaseMs }: { readonly sentMs: number; readonly leaseMs: number },
+): Promise<number> {
+  // Counted from before the request, and shortened for clock drift, so that it ends before the stores' lease.
+  const left = (sinceMs: number, ms: number): number =>
+    Math.max(0, Math.floor(sinceMs + ms * TRUSTED_RATIO - clock.monotonicMs()));
+  if (!isRepeat) return left(sentMs, leaseMs);
+  const readMs = clock.monotonicMs();
+  const owner = await requests.owner(undefined).catch((error: unknown) => {
+    const { code, message } = RheaError.from(error);
+    throw new RheaError(code, message, { cause: error, details: { maybeApplied: true } });
+  });
+  // Every later grant has a token above the command's revision.
+  return owner !== undefined && owner.fencingToken <= revision ? left(readMs, owner.remainingMs) : 0;
+}
+
 export function createDetachedLockCalls(ctx: CallContext): DetachedLockCalls {
   return {
     async renewLock(target, handle, options) {
       const [key, { leaseMs }] = [encodeKey(target), resolveLease(options)];
-      // Counted from before the request, and shortened for clock drift, so that it ends before the stores' lease.
-      const untilMs = ctx.clock.monotonicMs() + leaseMs * TRUSTED_RATIO;
+      const [requests, sentMs] = [new LockRequests(ctx, key), ctx.clock.monotonicMs()];
       const lock = { ...decodeHandle(handle), leaseMs };
-      const response = await new LockRequests(ctx, key).command("renewLock", CommandKind.CMD_KEEP_LEASE, lock, options);
-      if (response.isApplied) return Math.max(0, Math.floor(untilMs - ctx.clock.monotonicMs()));
+      const response = await requests.command("renewLock", CommandKind.CMD_KEEP_LEASE, lock, options);
+      if (response.isApplied) return trustedMs(ctx, requests, response, { sentMs, leaseMs });
       throw new RheaError("LOCK_LOST", `lock ${quoteKey(key)} has expired or was released: acquire it again`);
     },
     async releaseLock(target, handle, options) {

@@ -18,6 +18,8 @@ export interface LockOwner {
 /** The result of a lock command. */
 export interface LockResponse {
   readonly isApplied: boolean;
+  /** It is the recorded result of an idempotency key, and may be minutes old. */
+  readonly isRepeat: boolean;
   /** The fencing token, if the lock was granted. */
   readonly revision: number;
   /** The current holder, if there is one and the command was refused. */
@@ -35,8 +37,8 @@ export function decodeOwner({ context, fencingToken, remainingMs }: WireOwner): 
 export const ownerFrom = (wire: WireOwner | null): LockOwner | undefined => (wire ? decodeOwner(wire) : undefined);
 
 function decodeResponse(result: KvResult): LockResponse {
-  const { applied, revision, lockOwner } = commandResult(result);
-  return { isApplied: applied, revision, owner: ownerFrom(lockOwner) };
+  const { applied, repeated, revision, lockOwner } = commandResult(result);
+  return { isApplied: applied, isRepeat: repeated, revision, owner: ownerFrom(lockOwner) };
 }
 
 export class LockRequests {

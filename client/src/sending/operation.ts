@@ -2,7 +2,7 @@
  * The state of one request to one region, across all its attempts. Calls create operations, and the sender drives them.
  */
 import type { RheaError } from "@rhea/common";
-import type { KvResult, ReadInit } from "@rhea/proto";
+import type { IdempotencyKey, KvResult, ReadInit } from "@rhea/proto";
 import type { ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import type { StoreLoad } from "./concurrency-limiter.js";
@@ -137,6 +137,8 @@ export class Operation {
   deadlineMs = 0;
   signal: AbortSignal | undefined = undefined;
   onAbort: (() => void) | undefined = undefined;
+  /** Identifies a write in place of `identity`. */
+  idempotency: IdempotencyKey | undefined = undefined;
 
   // Set before the first attempt, and shared by all attempts.
 

@@ -125,6 +125,7 @@ export class Sender {
   resubmit(operation: Operation, parent: Operation): void {
     operation.startedMs = parent.startedMs;
     operation.earlierMs = parent.earlierMs;
+    operation.idempotency = parent.idempotency;
     operation.timeoutMs = parent.timeoutMs;
     operation.deadlineMs = parent.deadlineMs;
     operation.lastError = parent.lastError;

@@ -1,6 +1,7 @@
 /** The OpenAPI 3.1 document of the routes. */
 import { LIMITS } from "@rhea/proto";
 import { KindGuard, Type, type TProperties, type TSchema } from "@sinclair/typebox";
+import { IDEMPOTENCY_HEADER } from "./idempotency.js";
 import { PROBLEM, PROBLEM_TYPE } from "./problem.js";
 import { isStream, mediaTypeOf, type Route, type RouteResponse } from "./route.js";
 
@@ -21,6 +22,7 @@ export const COMMON_RESPONSES: Readonly<Record<number, RouteResponse>> = {
   408: { description: "The request arrived too slowly." },
   413: { description: "A value, body or transaction is too large." },
   415: { description: "The body is compressed." },
+  422: { description: "The Idempotency-Key of a write belongs to another request, or is too old." },
   429: { description: "The user, gateway or store is overloaded. Nothing was changed.", headers: RETRY_AFTER },
   431: { description: "The URL and headers are too large." },
   500: { description: "A bug in Rhea." },
@@ -56,15 +58,15 @@ function responseOf({ description, headers, body }: RouteResponse, status: strin
   };
 }
 
-function operationOf({ operation, summary, retry, path, query, headers, body, responses }: Route) {
+function operationOf({ operation, isWrite, summary, retry, path, query, headers, body, responses }: Route) {
   return {
     operationId: operation,
     summary,
-    description: `Retry: ${retry}`,
+    description: `${isWrite ? "Retry without an Idempotency-Key" : "Retry"}: ${retry}`,
     parameters: [
       ...parametersOf("path", path.endsWith("{key}") ? { key: KEY_PARAMETER } : {}),
       ...parametersOf("query", query),
-      ...parametersOf("header", headers),
+      ...parametersOf("header", { ...headers, ...(isWrite && IDEMPOTENCY_HEADER) }),
     ],
     requestBody: body && { required: !("contentMediaType" in body), content: contentOf(body) },
     responses: {

@@ -24,6 +24,8 @@ export const STATUSES = {
   CONDITION_FAILED: 412,
   VALUE_TOO_LARGE: 413,
   BATCH_TOO_LARGE: 413,
+  IDEMPOTENCY_KEY_REUSED: 422,
+  IDEMPOTENCY_KEY_EXPIRED: 422,
   SERVER_BUSY: 429,
   INTERNAL: 500,
   VERSION_UNSUPPORTED: 501,
@@ -68,9 +70,10 @@ export class Problem extends Error {
     super(detail);
     const statuses: Partial<Record<ProblemCode, number>> = STATUSES;
     this.code = code;
-    this.maybeApplied = options.maybeApplied ?? false;
+    const isExpired = code === "IDEMPOTENCY_KEY_EXPIRED";
+    this.maybeApplied = isExpired || (options.maybeApplied ?? false);
     // Proxies and HTTP libraries retry a 429 or 503, so an unknown outcome must never have one.
-    this.status = this.maybeApplied && code !== "INTERNAL" ? 504 : (statuses[code] ?? 503);
+    this.status = this.maybeApplied && code !== "INTERNAL" && !isExpired ? 504 : (statuses[code] ?? 503);
     this.headers = { ...([429, 503].includes(this.status) && { "retry-after": "1" }), ...options.headers };
     this.failedCheck = options.failedCheck;
     this.caller = options.caller;

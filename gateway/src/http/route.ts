@@ -1,6 +1,7 @@
 /** How a route is declared. Validation, `/openapi.json` and the reference page all derive from these declarations. */
 import type { IncomingHttpHeaders } from "node:http";
 import type { KeyRange, RheaClient } from "@rhea/client";
+import type { IdempotentOptions } from "@rhea/proto";
 import type { Static, TObject, TProperties, TSchema } from "@sinclair/typebox";
 import type { FastifyReply } from "fastify";
 import type { Login } from "../auth/authenticator.js";
@@ -16,6 +17,8 @@ export interface Call<Query = unknown, Body = unknown> {
   readonly query: Query;
   readonly headers: IncomingHttpHeaders;
   readonly body: Body;
+  /** Set for a write with an `Idempotency-Key`. Its handler must pass these options to the one call that writes. */
+  readonly once?: IdempotentOptions;
 }
 
 /** What a handler needs beside the call. */
@@ -46,7 +49,7 @@ export interface Route<Query = unknown, Body = unknown> {
   /** Must be true if the route can change anything. Otherwise its errors claim that nothing was applied. */
   readonly isWrite: boolean;
   readonly summary: string;
-  /** What happens if the request is sent again after its outcome was unknown. */
+  /** What happens if the request is sent again after its outcome was unknown, without an `Idempotency-Key`. */
   readonly retry: string;
   readonly query?: TProperties;
   /** The handler parses these itself. */

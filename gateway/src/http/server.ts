@@ -6,6 +6,7 @@ import { discardBody, hasBody, readBody } from "./body.js";
 import { createLimitedServer, refuseMalformed } from "./connections.js";
 import { problemStream, shouldReconnect } from "./event-stream.js";
 import { OpenExchange, SMALL_BYTES, type Exchanges } from "./exchange.js";
+import { claimIdempotencyKey } from "./idempotency.js";
 import { openApiDocument } from "./openapi.js";
 import { PROBLEM_TYPE, Problem } from "./problem.js";
 import { isStream, type Route } from "./route.js";
@@ -23,9 +24,15 @@ function handlerOf(route: Route, exchanges: Exchanges): RouteHandlerMethod {
     checkHeaders(headers);
     const query = parseQuery(originalUrl);
     const key = keyInPath(originalUrl, query["keyEncoding"] === "base64url");
-    const body = parseBody(hasBody(raw) ? await readBody(raw, route, exchange) : NO_BODY);
+    const bytes = hasBody(raw) ? await readBody(raw, route, exchange) : NO_BODY;
+    const body = parseBody(bytes);
     // Set only now: the error handler treats a request without `call` as one that cannot have changed anything.
     request.call = { kv: login.kv, key, query, headers, body };
+    const header = route.isWrite ? headers["idempotency-key"] : undefined;
+    if (header !== undefined) {
+      const claim = { header: String(header), user: login.user, body: bytes, timeoutMs: exchanges.config.timeoutMs };
+      request.call = { ...request.call, once: await claimIdempotencyKey(route, request.call, claim) };
+    }
     const result = await route.handle(request.call, exchange);
     if (result === undefined) return undefined;
     const payload = Buffer.isBuffer(result) ? result : Buffer.from(`${JSON.stringify(result)}\n`);

@@ -9,14 +9,7 @@ import type { Route } from "./route.js";
 import { parametersOf } from "./url.js";
 
 /** A write that ignored one of these would not do what its caller relies on. */
-const BINDING_HEADERS = [
-  "If-Match",
-  "If-None-Match",
-  "If-Unmodified-Since",
-  "Content-Range",
-  "Idempotency-Key",
-  "Rhea-Ttl-Ms",
-];
+const BINDING_HEADERS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range", "Rhea-Ttl-Ms"];
 /** Parsing takes a hundred bytes of memory for each `{},`. No valid body comes near this. */
 const MAX_JSON_TOKENS = 50_000;
 

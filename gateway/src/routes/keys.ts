@@ -70,8 +70,8 @@ export const KEY_ROUTES = [
     responses: { 204: { description: "The value is durable.", headers: ETAG }, 412: FAILED },
     async handle(call, { reply, config }) {
       const { kv, key, body, query } = call;
-      const { version } = await writeConditionally(call, config.timeoutMs, (condition) =>
-        kv.putEntry(key, body, { ttlMs: query.ttlMs, keepTtl: query.keepTtl, ...condition }),
+      const { version } = await writeConditionally(call, config.timeoutMs, (options) =>
+        kv.putEntry(key, body, { ttlMs: query.ttlMs, keepTtl: query.keepTtl, ...options }),
       );
       reply.code(204).header("etag", `"${version}"`);
     },
@@ -101,10 +101,13 @@ export const KEY_ROUTES = [
       412: FAILED,
     },
     async handle(call, { reply, config }) {
-      await writeConditionally(call, config.timeoutMs, (condition) => {
-        const version = condition?.version;
-        return call.kv.renew(call.key, { ttlMs: call.query.ttlMs, ...(typeof version === "string" && { version }) });
-      });
+      await writeConditionally(call, config.timeoutMs, ({ version, ...options } = {}) =>
+        call.kv.renew(call.key, {
+          ...options,
+          ttlMs: call.query.ttlMs,
+          ...(typeof version === "string" && { version }),
+        }),
+      );
       reply.code(204);
     },
   }),
@@ -117,7 +120,7 @@ export const KEY_ROUTES = [
     retry: RETRY_WRITE,
     responses: { 204: { description: "The key is absent now, whether or not it existed." }, 412: FAILED },
     async handle(call, { reply, config }) {
-      await writeConditionally(call, config.timeoutMs, (condition) => call.kv.delete(call.key, condition));
+      await writeConditionally(call, config.timeoutMs, (options) => call.kv.delete(call.key, options));
       reply.code(204);
     },
   }),

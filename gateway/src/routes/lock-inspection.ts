@@ -120,8 +120,8 @@ export const LOCK_INSPECTION_ROUTES = [
       412: { description: "The holder has another token, and keeps the lock." },
     },
     keys: ({ key }) => [key],
-    async handle({ kv, key, query: { fencingToken } }) {
-      const owner = await kv.breakLock(key, { fencingToken });
+    async handle({ kv, key, query: { fencingToken }, once }) {
+      const owner = await kv.breakLock(key, { ...once, fencingToken });
       if (owner === undefined) throw new Problem("NOT_FOUND", "nobody holds the lock");
       return ownerToJson(owner);
     },

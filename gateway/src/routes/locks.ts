@@ -1,6 +1,12 @@
 /** Locks. The caller holds the lease by its handle and renews it, so a lock outlives the gateway that granted it. */
-import { RheaError, type AcquireOptions, type Lock, type LockOwner } from "@rhea/client";
-import { LOCK_LIMITS } from "@rhea/proto";
+import { RheaError, type LockOwner } from "@rhea/client";
+import {
+  IDEMPOTENCY,
+  LOCK_LIMITS,
+  idempotentCallsOf,
+  type IdempotentLockOptions,
+  type IdempotentLockResult,
+} from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { shuttingDown } from "../http/exchange.js";
 import { Problem } from "../http/problem.js";
@@ -30,18 +36,26 @@ export function ownerToJson({ fencingToken, remainingMs, context }: LockOwner): 
 }
 
 /** The first attempt has the client's whole timeout, however short `waitMs` is. */
-async function acquire(lock: Lock, waitMs: number, options: AcquireOptions): Promise<void> {
-  if (await lock.tryLock({ context: options.context })) return;
+async function acquire({ kv, key, once }: Call, options: IdempotentLockOptions): Promise<IdempotentLockResult> {
+  const idempotencyKey = once?.[IDEMPOTENCY];
+  if (idempotencyKey !== undefined)
+    return idempotentCallsOf(kv)
+      .lock(idempotencyKey, key, options)
+      .catch((error: unknown) => {
+        throw RheaError.from(error).code === "CANCELLED" && options.signal?.aborted === true ? shuttingDown() : error;
+      });
+  const { leaseMs, waitMs, context, signal } = options;
+  const lock = kv.lock(key, { leaseMs });
+  if (await lock.tryLock({ context })) return lock.detach();
   const first = lock.owner;
   try {
-    if (waitMs > 0 && (await lock.tryLock({ ...options, timeoutMs: waitMs }))) return;
+    if (waitMs > 0 && (await lock.tryLock({ context, signal, timeoutMs: waitMs }))) return lock.detach();
   } catch (error) {
     // The client releases a grant that arrives after it has given up.
-    if (options.signal?.aborted === true) throw shuttingDown();
+    if (signal?.aborted === true) throw shuttingDown();
     if (RheaError.from(error).code !== "DEADLINE_EXCEEDED") throw error;
   }
-  const token = (lock.owner ?? first)?.fencingToken ?? 0;
-  throw new Problem("LOCK_HELD", `the lock is held with fencing token ${token}: try later, or raise waitMs`);
+  return { fencingToken: (lock.owner ?? first)?.fencingToken ?? 0 };
 }
 
 export const LOCK_ROUTES = [
@@ -67,14 +81,20 @@ export const LOCK_ROUTES = [
       },
       409: { description: "Another caller holds it." },
     },
-    async handle({ kv, key, query: { leaseMs, waitMs = 0, context } }, exchange) {
-      const [startMs, lock] = [performance.now(), kv.lock(key, { leaseMs })];
+    async handle(call, exchange) {
+      const [startMs, { leaseMs, waitMs = 0, context }] = [performance.now(), call.query];
       // Without a wait, a stopping gateway finishes the request like any other.
-      await acquire(lock, waitMs, { context: queryBytes(context), signal: waitMs > 0 ? exchange.signal() : undefined });
+      const signal = waitMs > 0 ? exchange.signal() : undefined;
+      const result = await acquire(call, { leaseMs, waitMs, context: queryBytes(context), signal });
+      const { fencingToken } = result;
+      if (result.handle === undefined)
+        throw new Problem(
+          "LOCK_HELD",
+          `the lock is held with fencing token ${fencingToken}: try later, or raise waitMs`,
+        );
       // The caller counts `validMs` from when it sent the request, so the time spent here is added, rounded down.
-      const waitedMs = Math.floor(performance.now() - startMs);
-      const { handle, fencingToken, remainingMs } = lock.detach();
-      return { handle, fencingToken, validMs: waitedMs + remainingMs };
+      const validMs = result.remainingMs === 0 ? 0 : Math.floor(performance.now() - startMs) + result.remainingMs;
+      return { handle: result.handle, fencingToken, validMs };
     },
   }),
   defineRoute({
@@ -91,8 +111,8 @@ export const LOCK_ROUTES = [
       200: { description: "You still hold the lock.", body: Type.Object({ validMs: VALID }) },
       409: { description: "The grant has expired or was released." },
     },
-    handle: async ({ kv, key, query: { handle, leaseMs } }) => ({
-      validMs: await kv.renewLock(key, handle, { leaseMs }),
+    handle: async ({ kv, key, query: { handle, leaseMs }, once }) => ({
+      validMs: await kv.renewLock(key, handle, { ...once, leaseMs }),
     }),
   }),
   defineRoute({
@@ -107,8 +127,8 @@ export const LOCK_ROUTES = [
       204: { description: "The lock is free." },
       409: { description: "The grant had already expired or been released." },
     },
-    async handle({ kv, key, query }, { reply }) {
-      if (!(await kv.releaseLock(key, query.handle)))
+    async handle({ kv, key, query, once }, { reply }) {
+      if (!(await kv.releaseLock(key, query.handle, once)))
         throw new Problem("LOCK_LOST", "this handle does not hold the lock: it has expired or was released");
       reply.code(204);
     },

@@ -2,6 +2,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { RheaError, type RheaClient, type VersionCondition } from "@rhea/client";
 import { toLatin1, KeyedQueue } from "@rhea/common";
+import { IDEMPOTENCY, type IdempotencyKey, type IdempotentOptions } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { Problem, invalid } from "../http/problem.js";
 import type { Call } from "../http/route.js";
@@ -18,7 +19,7 @@ export const PRECONDITION_HEADERS = {
 };
 
 type Tags = "*" | readonly string[] | undefined;
-type Write<T> = (condition?: VersionCondition) => Promise<T>;
+type Write<T> = (options?: Partial<VersionCondition> & IdempotentOptions) => Promise<T>;
 
 /**
  * The version in an ETag. A proxy that compresses a response marks its tag as weak, or appends the coding. RFC 9110
@@ -63,6 +64,35 @@ function serialized<T>({ kv, key }: Call, task: () => Promise<T>): Promise<T> {
   return queue.run(toLatin1(key), task);
 }
 
+/** No key reaches its revision. */
+const NO_VERSION = `v0-${Number.MAX_SAFE_INTEGER.toString(36)}`;
+
+/**
+ * One round of a write with an idempotency key, after a read of `version`. Resolves with undefined if the key has
+ * changed since. A precondition that fails on the read is recorded by a write that must fail, which returns the first
+ * result if the request is a repeat.
+ */
+async function writeOnce<T>(
+  key: IdempotencyKey,
+  version: string | null,
+  holds: boolean,
+  write: Write<T>,
+): Promise<{ result: T } | undefined> {
+  let isFinal = !holds;
+  const onRepeat = (): void => void (isFinal = true);
+  try {
+    const options = {
+      version: holds ? version : NO_VERSION,
+      [IDEMPOTENCY]: { ...key, isProvisional: holds, onRepeat },
+    };
+    return { result: await write(options) };
+  } catch (error) {
+    if (!["CONDITION_FAILED", "NOT_FOUND"].includes(RheaError.from(error).code)) throw error;
+    if (isFinal) throw new Problem("CONDITION_FAILED", "the precondition did not hold, so nothing was written");
+    return undefined;
+  }
+}
+
 /**
  * Makes a write atomically with the request's preconditions. Rejects with CONDITION_FAILED.
  *
@@ -71,14 +101,19 @@ function serialized<T>({ kv, key }: Call, task: () => Promise<T>): Promise<T> {
  */
 export function writeConditionally<T>(call: Call, timeoutMs: number, write: Write<T>): Promise<T> {
   const { match, noneMatch } = preconditionsOf(call.headers);
-  if (match === undefined && noneMatch === undefined) return write();
-  if (match === undefined && noneMatch === "*") return write({ version: null });
-  const deadlineMs = performance.now() + timeoutMs;
+  if (match === undefined && noneMatch === undefined) return write(call.once);
+  if (match === undefined && noneMatch === "*") return write({ ...call.once, version: null });
+  const [deadlineMs, idempotencyKey] = [performance.now() + timeoutMs, call.once?.[IDEMPOTENCY]];
   const readThenWrite = async (): Promise<T> => {
     while (performance.now() < deadlineMs) {
       const version = (await call.kv.getEntry(call.key))?.version ?? null;
-      if ((match !== undefined && !matches(match, version)) || matches(noneMatch, version))
-        throw preconditionFailed(version);
+      const holds = (match === undefined || matches(match, version)) && !matches(noneMatch, version);
+      if (idempotencyKey !== undefined) {
+        const written = await writeOnce(idempotencyKey, version, holds, write);
+        if (written !== undefined) return written.result;
+        continue;
+      }
+      if (!holds) throw preconditionFailed(version);
       try {
         return await write({ version });
       } catch (error) {
@@ -89,7 +124,7 @@ export function writeConditionally<T>(call: Call, timeoutMs: number, write: Writ
   };
   const only = noneMatch === undefined && match !== "*" && match?.length === 1 ? match[0] : undefined;
   if (only === undefined) return serialized(call, readThenWrite);
-  return write({ version: only }).catch((error: unknown) => {
+  return write({ ...call.once, version: only }).catch((error: unknown) => {
     // The client refuses a tag that is not a version, but in HTTP it simply does not match.
     if (RheaError.from(error).code === "INVALID_ARGUMENT") return readThenWrite();
     throw error;

@@ -28,7 +28,7 @@ export const SEQUENCE_ROUTES = [
       ...KEY_QUERY,
     },
     responses: { 200: { description: "No other caller gets these numbers.", body: BLOCK } },
-    handle: ({ kv, key, query }) => kv.getSequence(key, query.step),
+    handle: ({ kv, key, query, once }) => kv.getSequence(key, query.step, once),
   }),
   defineRoute({
     ...ON_SEQUENCE,
@@ -48,8 +48,8 @@ export const SEQUENCE_ROUTES = [
     summary: "Reset a sequence",
     retry: "Not safe while others take numbers, which would be given out again.",
     responses: { 204: { description: "It restarts at 0." } },
-    async handle({ kv, key }, { reply }) {
-      await kv.resetSequence(key);
+    async handle({ kv, key, once }, { reply }) {
+      await kv.resetSequence(key, once);
       reply.code(204);
     },
   }),

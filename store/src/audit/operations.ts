@@ -38,6 +38,7 @@ export const COMMANDS: Readonly<Record<keyof typeof CommandKind, "always" | "if 
   CMD_MIRROR: "always",
   CMD_KEEP_LEASE: "if denied",
   CMD_RENEW: "if denied",
+  CMD_CLAIM: "if denied",
   CMD_NONE: "if denied",
   CMD_NOOP: "if denied",
   CMD_SPLIT: "if denied",

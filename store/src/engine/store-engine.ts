@@ -226,6 +226,10 @@ export class StoreEngineCore implements StoreEngine {
     );
   }
 
+  get idempotencyKeyBytes(): number {
+    return [...this.#table.regions.values()].reduce((sum, { sessions }) => sum + sessions.idempotencyKeys.bytes, 0);
+  }
+
   get overlayCounts(): Pick<Overlay, "batches" | "fullCycles"> {
     return this.#parts.overlay;
   }

@@ -7,6 +7,7 @@
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
+import { REPEATED } from "../sessions/idempotency-keys.js";
 import type { SessionLookup } from "../sessions/session-table.js";
 import type { RegionView } from "./view.js";
 
@@ -20,6 +21,7 @@ export function responseToDuplicate(
   user: number,
   known: Exclude<SessionLookup, { kind: "new" }>,
 ): Uint8Array | RheaError {
+  if (command.idempotency !== null || known.kind === "reused") return responseToKey(region, command, known);
   switch (known.kind) {
     case "duplicate":
       return fromLatin1(known.result);
@@ -38,6 +40,31 @@ export function responseToDuplicate(
         command,
         "is too old to be deduplicated; its outcome is unknown",
         timeToIssueAt(region, user),
+      );
+  }
+}
+
+function responseToKey({ context }: RegionView, command: Command, known: SessionLookup): Uint8Array | RheaError {
+  const gone = (why: string): RheaError =>
+    new RheaError("IDEMPOTENCY_KEY_EXPIRED", why, { details: { maybeApplied: true } });
+  switch (known.kind) {
+    case "duplicate":
+      return Buffer.concat([fromLatin1(known.result), REPEATED]);
+    case "reused":
+      return new RheaError(
+        "IDEMPOTENCY_KEY_REUSED",
+        "the idempotency key was used for another request, so this one was not applied: use a new key for each request",
+      );
+    case "applied": {
+      const result = context.largeResults.get(command);
+      if (result !== undefined) return Buffer.concat([result, REPEATED]);
+      return gone("an earlier attempt was applied, but its result was too large to keep");
+    }
+    case "divided":
+      return gone("an earlier attempt deleted a part of the range, whose regions have merged since: use a new key");
+    default:
+      return gone(
+        "the stores no longer keep idempotency keys as old as this one: an earlier attempt may have been applied, so read the data before you use a new key; if this key is new, check your clock",
       );
   }
 }

@@ -5,6 +5,8 @@
 import type { SessionRecord } from "../format/session-record.js";
 import { SessionTable, isClientId } from "./session-table.js";
 
+type JoinResults = (a: string, b: string) => string;
+
 /** The table with all its times `shiftMs` later. Watermarks are of the clients' clocks, and stay. */
 export function shifted(table: SessionTable, shiftMs: number): SessionTable {
   const result = new SessionTable();
@@ -15,13 +17,13 @@ export function shifted(table: SessionTable, shiftMs: number): SessionTable {
 
 /**
  * The result has every command of either table, and the higher of their floors (the lowest retained sequence number)
- * and watermarks (a user's eviction cutoff).
+ * and watermarks (a user's eviction cutoff). `join` decides between two results of one command; by default `b` does.
  */
-export function mergeTables(a: SessionTable, b: SessionTable): SessionTable {
+export function mergeTables(a: SessionTable, b: SessionTable, join: JoinResults = (_, ofB) => ofB): SessionTable {
   const [ofA, ofB] = [a.records(), b.records()];
   const united = [...new Set([...ofA.keys(), ...ofB.keys()])].flatMap((id) => {
     const [inA, inB] = [ofA.get(id), ofB.get(id)];
-    const record = inA !== undefined && inB !== undefined ? joined(inA, inB) : (inA ?? inB);
+    const record = inA !== undefined && inB !== undefined ? joined(inA, inB, join) : (inA ?? inB);
     if (record === undefined) return [];
     if (!isClientId(id)) return [{ id, record }];
     // Where a table has no session of this client and user, it may have dropped one.
@@ -38,13 +40,18 @@ export function mergeTables(a: SessionTable, b: SessionTable): SessionTable {
   return table;
 }
 
-function joined(a: SessionRecord, b: SessionRecord): SessionRecord {
+function joined(a: SessionRecord, b: SessionRecord, join: JoinResults): SessionRecord {
   const floor = Math.max(a.floor, b.floor);
+  const results = new Map(a.results);
+  for (const [seq, ofB] of b.results) {
+    const ofA = results.get(seq);
+    results.set(seq, ofA === undefined || ofB === undefined ? ofB : join(ofA, ofB));
+  }
   return {
     ...(a.usedAt >= b.usedAt ? a : b),
     floor,
     newestIssuedAt: Math.max(a.newestIssuedAt, b.newestIssuedAt),
     oldestIssuedAt: Math.max(a.oldestIssuedAt, b.oldestIssuedAt),
-    results: new Map([...a.results, ...b.results].filter(([seq]) => seq >= floor)),
+    results: new Map([...results].filter(([seq]) => seq >= floor)),
   };
 }

@@ -5,10 +5,13 @@
  * region. So merged regions keep separate tables, and a command is a duplicate only for the keys of a table that has
  * it. Old tables are eventually merged. A merged table stores a checksum of each part's keys, and reports an unknown
  * outcome for any other part with that seq.
+ *
+ * Commands with an idempotency key go to `idempotency-keys.ts`, whose records are stored with those of the tables.
  */
 import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import { CommandKind, highestKeyOf, TRANSACTIONS_LEVEL, type Command } from "@rhea/proto";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
+import { IdempotencyKeys } from "./idempotency-keys.js";
 import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
 import { shifted, mergeTables } from "./merge-tables.js";
 
@@ -21,6 +24,8 @@ const BOUNDARY_BYTES = 512;
  * colon, then the id within the table.
  */
 const POSITION_DIGITS = 16;
+/** Stands before the ids of the idempotency keys' records. It is longer than any client's id too. */
+const IDEMPOTENCY_PREFIX = "idempotency-keys:";
 
 /** Comparisons are divided too, with `perRegion`. */
 const DIVISIBLE: ReadonlySet<CommandKind> = new Set([
@@ -42,6 +47,8 @@ interface Part {
 
 type Records = ReturnType<SessionTable["takeDirty"]>;
 
+const NO_KEYS = { bytes: 0, idleSince: Infinity } as const;
+
 const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isMerged: false });
 
 export type ReadonlySessions = Omit<RegionSessions, "record" | "expire" | "absorb" | "load" | "takeDirty">;
@@ -53,6 +60,8 @@ export class RegionSessions {
   #parts: Part[];
   /** Records of the parts themselves, and of former tables, that are still to be stored or deleted. */
   #rearranged: Records | undefined;
+  /** Undefined until the region sees one, so that other regions pay nothing. */
+  #keys: IdempotencyKeys | undefined;
 
   constructor() {
     const part = newPart();
@@ -62,6 +71,11 @@ export class RegionSessions {
 
   get size(): number {
     return this.#plain?.size ?? this.#sum(({ size }) => size);
+  }
+
+  /** Idempotency keys count neither in `size` and `bytes` nor in `idleSince`, because they expire on their own. */
+  get idempotencyKeys(): Pick<SessionTable, "bytes" | "idleSince"> {
+    return this.#keys?.table ?? NO_KEYS;
   }
 
   get tableCount(): number {
@@ -78,7 +92,8 @@ export class RegionSessions {
 
   /** See {@link SessionTable.excessRewriteBytes}. */
   get excessRewriteBytes(): number {
-    return this.#plain?.excessRewriteBytes ?? this.#sum(({ excessRewriteBytes }) => excessRewriteBytes);
+    const ofClients = this.#plain?.excessRewriteBytes ?? this.#sum(({ excessRewriteBytes }) => excessRewriteBytes);
+    return ofClients + (this.#keys?.table.excessRewriteBytes ?? 0);
   }
 
   /**
@@ -93,7 +108,8 @@ export class RegionSessions {
     return Math.max(...this.#parts.map(({ table }) => table.watermark(user)));
   }
 
-  wouldExceedCredit(command: Command): boolean {
+  wouldExceedCredit(command: Command, user = 0): boolean {
+    if (command.idempotency !== null) return this.#keys?.wouldExceedCredit(command, user) ?? false;
     return this.#partsOf(command).some(({ table }) => table.wouldExceedCredit(command));
   }
 
@@ -102,6 +118,7 @@ export class RegionSessions {
    * enough.
    */
   lookup(command: Command, user = 0): SessionLookup {
+    if (command.idempotency !== null) return this.#keys?.lookup(command, user) ?? { kind: "new" };
     if (this.#plain !== undefined) return this.#plain.lookup(command, user);
     const found = this.#partsOf(command).map((part) => lookupIn(part, command, user));
     return (
@@ -111,6 +128,8 @@ export class RegionSessions {
 
   /** See {@link SessionTable.record}. */
   record(command: Command, result: Uint8Array, origin: Origin, timestamp: number): boolean {
+    if (command.idempotency !== null)
+      return (this.#keys ??= new IdempotencyKeys()).record(command, result, origin, timestamp);
     if (this.#plain !== undefined) return this.#plain.record(command, result, origin, timestamp);
     const cached = this.#partsOf(command, origin.featureLevel >= TRANSACTIONS_LEVEL).map(({ table, isMerged }) => {
       const stored = isMerged && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
@@ -131,6 +150,11 @@ export class RegionSessions {
     if (parts.length < this.#parts.length) this.#rearrange(parts);
   }
 
+  /** See {@link SessionTable.expire}. */
+  expireIdempotencyKeys(idleMs: number, timestamp: number, issuedBefore = Infinity): void {
+    this.#keys?.expire(idleMs, timestamp, issuedBefore);
+  }
+
   /**
    * Adds a merged neighbour's tables to those of `range`. `shiftMs` converts the neighbour's clock to this region's,
    * which reads `timestamp`.
@@ -141,6 +165,8 @@ export class RegionSessions {
     timestamp: number,
   ): void {
     const { shiftMs } = other;
+    const keys = other.sessions.#keys;
+    if (keys !== undefined) (this.#keys ??= new IdempotencyKeys()).absorb(keys, shiftMs);
     const own = this.#within(range);
     const theirs = other.sessions
       .#within(other.range)
@@ -156,6 +182,13 @@ export class RegionSessions {
 
   /** See {@link SessionTable.takeDirty}; the ids are those for {@link RegionSessions.load}. */
   takeDirty(): Records {
+    const records = this.#takeDirtyOfClients();
+    if (this.#keys !== undefined)
+      for (const [id, record] of this.#keys.takeDirty()) records.set(IDEMPOTENCY_PREFIX + id, record);
+    return records;
+  }
+
+  #takeDirtyOfClients(): Records {
     if (this.#plain !== undefined) return this.#plain.takeDirty();
     const records = this.#rearranged ?? (new Map() as Records);
     this.#rearranged = undefined;
@@ -168,6 +201,10 @@ export class RegionSessions {
   load(id: string, record: SessionRecord): void {
     if (id.length <= POSITION_DIGITS) {
       this.#plain?.load(id, record);
+      return;
+    }
+    if (id.startsWith(IDEMPOTENCY_PREFIX)) {
+      (this.#keys ??= new IdempotencyKeys()).load(id.slice(IDEMPOTENCY_PREFIX.length), record);
       return;
     }
     this.#plain = undefined;
@@ -186,6 +223,7 @@ export class RegionSessions {
   /** A copy for a child region; every record of it still has to be stored. */
   copy(): RegionSessions {
     const copy = new RegionSessions();
+    copy.#keys = this.#keys?.copy();
     if (this.#plain === undefined) copy.#rearrange(this.#parts);
     else copy.#parts = [{ ...newPart(), table: (copy.#plain = this.#plain.copy()) }];
     return copy;
@@ -225,7 +263,7 @@ export class RegionSessions {
 
   /** Has every record stored again, under its table's new position. */
   #rearrange(parts: readonly Part[]): void {
-    const records: Records = new Map([...this.takeDirty().keys()].map((id) => [id, undefined]));
+    const records: Records = new Map([...this.#takeDirtyOfClients().keys()].map((id) => [id, undefined]));
     for (const [at, { table }] of this.#parts.entries()) {
       for (const id of table.records().keys()) records.set(this.#plain === undefined ? idIn(at, id) : id, undefined);
       if (this.#plain === undefined) records.set(idIn(at, ""), undefined);

@@ -28,8 +28,8 @@ const TABLE_BYTES = 16 << 20;
 /** The estimated memory overhead of a session and of each cached result. */
 const SESSION_BYTES = 512;
 const RESULT_BYTES = 64;
-/** Rewrite credit that a session earns: bytes per command, and a multiple of each result's size. Not replicated. */
-const CREDIT = { command: 2 << 10, times: 8 } as const;
+/** A session earns this multiple of each result's size as rewrite credit. Not replicated. */
+const CREDIT_TIMES = 8;
 /** Sessions evicted per entry, at most. */
 const MAX_EVICTIONS = 2_000;
 /**
@@ -65,6 +65,8 @@ export type SessionLookup =
    * Another part of the same list was applied, or the whole of it: a merged table cannot tell (`region-sessions.ts`).
    */
   | { readonly kind: "divided" }
+  /** Its idempotency key belongs to another request (`idempotency-keys.ts`). */
+  | { readonly kind: "reused" }
   /** Issued before the watermark: whether it was applied is unknown. */
   | { readonly kind: "expired" };
 
@@ -89,6 +91,16 @@ export interface Origin {
   readonly user: number;
 }
 
+/** How the table of clients and that of idempotency keys differ. */
+export interface TablePolicy {
+  /** "oldest issued" keeps the watermark lowest, for commands whose time of issue cannot be corrected. */
+  readonly evicts: "least recently used" | "oldest issued";
+  /** Rewrite credit that a session earns per command. Not replicated. */
+  readonly creditBytes: number;
+}
+
+const OF_CLIENTS: TablePolicy = { evicts: "least recently used", creditBytes: 2 << 10 };
+
 const NEW: SessionLookup = { kind: "new" };
 
 /** Sessions of one key range. */
@@ -109,6 +121,12 @@ export class SessionTable {
   #bytes = 0;
   /** Clients whose record changed or went since {@link SessionTable.takeDirty}. */
   #dirty = new Set<string>();
+
+  readonly #policy: TablePolicy;
+
+  constructor(policy = OF_CLIENTS) {
+    this.#policy = policy;
+  }
 
   get size(): number {
     return this.#sessions.size;
@@ -135,7 +153,7 @@ export class SessionTable {
   wouldExceedCredit({ clientId, lowestOutstanding }: CommandIdentity): boolean {
     const session = this.#sessions.get(idOf(clientId));
     if (session === undefined) return false;
-    let left = session.credit + CREDIT.command;
+    let left = session.credit + this.#policy.creditBytes;
     for (const [seq, result] of session.results)
       if (seq >= lowestOutstanding && (left -= RESULT_HEAD_BYTES + (result?.length ?? 0)) < 0) return true;
     return false;
@@ -171,15 +189,17 @@ export class SessionTable {
     const before = weightOf(session);
     raiseFloor(session, command.lowestOutstanding);
     const wasDirty = this.#dirty.has(clientId);
-    const credit = session.credit + CREDIT.command - (wasDirty ? 0 : storedBytes(session));
+    const credit = session.credit + this.#policy.creditBytes - (wasDirty ? 0 : storedBytes(session));
     if (credit < 0) this.excessRewriteBytes -= credit;
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
+    // An idempotency key's record is replaced as its request proceeds.
+    session.resultBytes -= session.results.get(command.seq)?.length ?? 0;
     const freeBytes = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
     const isCached = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, freeBytes);
     session.results.set(command.seq, isCached ? toLatin1(result) : undefined);
     if (isCached) session.resultBytes += result.length;
-    const earned = Math.max(0, credit) + (isCached ? CREDIT.times * result.length : 0);
-    session.credit = Math.min(earned, CREDIT.times * storedBytes(session));
+    const earned = Math.max(0, credit) + (isCached ? CREDIT_TIMES * result.length : 0);
+    session.credit = Math.min(earned, CREDIT_TIMES * storedBytes(session));
     if (session.resultBytes > OLD_CLIENT_BYTES)
       dropOldestResults(session, featureLevel < SMALL_RESULTS_LEVEL ? 0 : OLD_SMALL_RESULT_BYTES);
     this.#count(session, weightOf(session) - before);
@@ -235,8 +255,8 @@ export class SessionTable {
   }
 
   /** A copy for a child region; every record of it still has to be stored. */
-  copy(): SessionTable {
-    const table = new SessionTable();
+  copy(policy = this.#policy): SessionTable {
+    const table = new SessionTable(policy);
     for (const [id, record] of this.records()) {
       table.load(id, record);
       table.#dirty.add(id);
@@ -286,13 +306,17 @@ export class SessionTable {
     return (this.#sessions = new Map(sorted));
   }
 
-  /** Evicts the heaviest user's oldest sessions, but never the most recently used session. */
+  /** Evicts the heaviest user's oldest sessions. In LRU order, it spares the most recently used one. */
   #evict(timestamp: number): void {
     const [heaviest] = [...this.#bytesByUser].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
     let left = MAX_EVICTIONS;
-    for (const [clientId, session] of this.#inOrder()) {
+    const isLru = this.#policy.evicts === "least recently used";
+    const byUse = this.#inOrder();
+    const sessions = isLru ? byUse : [...byUse].sort((a, b) => a[1].newestIssuedAt - b[1].newestIssuedAt);
+    for (const [clientId, session] of sessions) {
       if (session.user !== heaviest?.[0]) continue;
-      if (left-- === 0 || session.lruRank === this.#lastUse || this.#bytes <= (TABLE_BYTES * 63) / 64) return;
+      if (left-- === 0 || (isLru && session.lruRank === this.#lastUse) || this.#bytes <= (TABLE_BYTES * 63) / 64)
+        return;
       this.#drop(clientId, session, timestamp);
     }
   }

@@ -188,6 +188,11 @@ export const STORE_METRICS = [
     "Bytes of client sessions, which deduplicate retried writes",
     ({ engine }) => engine.sessionBytes,
   ),
+  gauge(
+    "idempotency_key_bytes",
+    "Bytes of the idempotency keys of HTTP writes, and of their results",
+    ({ engine }) => engine.idempotencyKeyBytes,
+  ),
   gauge("changelog_bytes", "Bytes of changes that are kept for watches", ({ engine }) => engine.changeLogs.bytes),
   gauge("watches_waiting", "Watches that wait for a change, counted once for each region", ({ engine }) =>
     sumOver(engine, ({ watchWaits }) => watchWaits.count),

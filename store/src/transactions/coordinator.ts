@@ -76,9 +76,12 @@ export class TransactionCoordinator {
       region.proposals.submit(request, epoch);
       return;
     }
-    if (respondsAtOnce(region, request, epoch)) return;
+    // The repeat of an idempotency key joins first, because the recorded result lacks revisions until the response.
+    const joinsFirst = request.command.idempotency !== null && region.isLeader;
+    if (!joinsFirst && respondsAtOnce(region, request, epoch)) return;
     const pending = this.#running.join(`${region.regionId}.${epoch.version}`, request);
-    if (pending !== undefined) this.#enqueue(region, pending, epoch).catch(this.resolver.onFailure);
+    if (pending === undefined || (joinsFirst && respondsAtOnce(region, pending, epoch))) return;
+    this.#enqueue(region, pending, epoch).catch(this.resolver.onFailure);
   }
 
   async #enqueue(region: Region, pending: PendingCommand, epoch: Epoch): Promise<void> {

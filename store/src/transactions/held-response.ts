@@ -3,7 +3,15 @@
  * another region gets its revision only then.
  */
 import { EMPTY_BYTES, toLatin1 } from "@rhea/common";
-import { CommandResult, RANGE_CHECKS_LEVEL, TxnResult, toBytes, type KeyValue } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  CommandResult,
+  RANGE_CHECKS_LEVEL,
+  TxnResult,
+  toBytes,
+  type KeyValue,
+} from "@rhea/proto";
 import type { Region } from "../region/region.js";
 import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
 import { isPut } from "../region/transactions/operations.js";
@@ -17,12 +25,13 @@ export interface HeldResponse {
 
 /** Undefined if the response need not wait. `remote`: the operations in other regions. */
 export function holdResponse(
-  { context }: Region,
+  region: Region,
   pending: PendingCommand,
   remote: readonly KeyValue[],
 ): HeldResponse | undefined {
   const { id, command, sink } = pending;
-  if (!command.withRevisions || context.featureLevel < RANGE_CHECKS_LEVEL || !remote.some(isPut)) return undefined;
+  if (!command.withRevisions || region.context.featureLevel < RANGE_CHECKS_LEVEL || !remote.some(isPut))
+    return undefined;
   let response: Uint8Array | undefined;
   const holding: ReplySink = {
     read: () => undefined,
@@ -32,10 +41,21 @@ export function holdResponse(
   };
   const release: HeldResponse["release"] = (resolves) => {
     if (response === undefined) return;
-    sink.command(id, resolves ? withRevisions(response, command.entries.filter(isPut), resolves) : response);
+    const result = resolves ? withRevisions(response, command.entries.filter(isPut), resolves) : response;
     response = undefined;
+    if (resolves && command.idempotency !== null) recordResult(region, pending, result);
+    else sink.command(id, result);
   };
   return { pending: { ...pending, sink: holding }, release };
+}
+
+/** Makes repeats of an idempotency key return the revisions too, and then responds, whether or not that worked. */
+function recordResult(region: Region, pending: PendingCommand, value: Uint8Array): void {
+  const { clientId, issuedAt, idempotency } = pending.command;
+  const bytes = toBytes(Command, { kind: CommandKind.CMD_CLAIM, clientId, issuedAt, idempotency, value });
+  const respond = (): void => pending.sink.command(pending.id, value);
+  const sink: ReplySink = { read: () => undefined, command: respond, error: respond };
+  region.proposals.submit({ ...pending, sink, command: Command.decode(bytes), bytes }, undefined);
 }
 
 function withRevisions(

@@ -58,8 +58,10 @@ const HANDLERS: Record<StandaloneKind, Handler> = {
   [CommandKind.CMD_QUARANTINE]: prepareQuarantine,
   [CommandKind.CMD_EXPIRE_SESSIONS]: (region, entryCommand) =>
     applied(region, entryCommand, ({ sessions, descriptor, time }) => {
-      const { step, issuedAt } = entryCommand.command;
-      sessions.expire(descriptor, step, time.timestamp, issuedAt === 0 ? Infinity : issuedAt);
+      const { step, issuedAt, idempotency } = entryCommand.command;
+      const issuedBefore = issuedAt === 0 ? Infinity : issuedAt;
+      if (idempotency === null) sessions.expire(descriptor, step, time.timestamp, issuedBefore);
+      else sessions.expireIdempotencyKeys(step, time.timestamp, issuedBefore);
     }),
   [CommandKind.CMD_KEEP_CHANGES]: (region, entryCommand) =>
     applied(region, entryCommand, () =>

@@ -3,7 +3,7 @@
  * client gets.
  */
 import { RheaError } from "@rhea/common";
-import { CommandKind, LIMITS, type Command } from "@rhea/proto";
+import { CommandKind, FINGERPRINT_BYTES, LIMITS, type Command } from "@rhea/proto";
 
 /** Throws KEY_TOO_LARGE unless the key has 1..4096 bytes. */
 export function checkKey(key: Uint8Array): void {
@@ -60,9 +60,23 @@ export function checkRange(start: Uint8Array, end: Uint8Array): void {
   }
 }
 
+/** A merged region could not tell one part of such a list from another by their common idempotency key. */
+const DIVISIBLE_LISTS: ReadonlySet<CommandKind> = new Set([
+  CommandKind.CMD_PUT_LIST,
+  CommandKind.CMD_DELETE_LIST,
+  CommandKind.CMD_COMPARE_AND_PUT_ALL,
+  CommandKind.CMD_COMPARE_AND_WRITE_ALL,
+]);
+
 export function checkSession(command: Command): void {
   if (command.clientId.length !== 16) {
     throw new RheaError("INVALID_ARGUMENT", `a client id has ${command.clientId.length} bytes instead of 16`);
+  }
+  if (command.idempotency !== null) {
+    if (command.idempotency.fingerprint.length !== FINGERPRINT_BYTES)
+      throw new RheaError("INVALID_ARGUMENT", `an idempotency key needs a fingerprint of ${FINGERPRINT_BYTES} bytes`);
+    if (DIVISIBLE_LISTS.has(command.kind))
+      throw new RheaError("INVALID_ARGUMENT", "a list takes no idempotency key: send it as a transaction");
   }
   if (!Number.isSafeInteger(command.seq))
     throw new RheaError("INVALID_ARGUMENT", `no client can have reached command ${command.seq}`);

@@ -8,6 +8,7 @@ import {
   CHANGELOG_LEVEL,
   CommandKind,
   EXTENDED_WRITES_LEVEL,
+  IDEMPOTENCY_LEVEL,
   KEYSPACES_LEVEL,
   LIMITS,
   MERGE_LEVEL,
@@ -26,6 +27,7 @@ import {
 } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
 import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkTtl, checkValue } from "./checks.js";
+import { CLAIM_RULE } from "./claim.js";
 import {
   NOT_APPLIED,
   append,
@@ -258,6 +260,7 @@ const RULES = {
   ...STANDBY_RULES,
   [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
   [CommandKind.CMD_INVOKE]: INVOKE_RULE,
+  [CommandKind.CMD_CLAIM]: CLAIM_RULE,
   [CommandKind.CMD_TRANSACTION]: TRANSACTION_RULE,
   [CommandKind.CMD_NOOP]: { ...WRITES, ...KEYLESS, passesFence: true, check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
@@ -308,6 +311,7 @@ export function needsSpace(command: Command): boolean {
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
+  if (command.idempotency !== null) return IDEMPOTENCY_LEVEL;
   if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(readsTtl)) return TTL_CHECKS_LEVEL;
   if (checksRanges(command)) return RANGE_CHECKS_LEVEL;
   if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(usesRevision)) return VERSIONS_LEVEL;
@@ -341,8 +345,8 @@ export function checkCommand(command: Command, bytes: number): void {
     );
   }
   checkKeyCount(command.entries.length, maxKeysOf(command.kind));
-  if (command.clientId.length !== 0) checkSession(command);
   const { check, keys, from, ttl } = ruleOf(command);
+  if (command.clientId.length !== 0 || (command.idempotency !== null && from !== "store")) checkSession(command);
   check(command);
   const hasOwnFields = command.split !== null || command.verify !== null || command.quarantine !== null;
   const hasStrayField =

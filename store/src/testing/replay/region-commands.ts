@@ -1,4 +1,5 @@
 /** The native commands of a new fixture: every kind, with its usual refusals. */
+import { CommandResult, FINGERPRINT_BYTES } from "@rhea/proto";
 import { encodeRowBlock } from "@rhea/common";
 import {
   CommandKind as Kind,
@@ -138,6 +139,33 @@ async function transactions(log: Recorder): Promise<void> {
   );
 }
 
+/** The command with the idempotency key `id`, of the request `fingerprint`. */
+function keyed(id: number, command: CommandInit, { fingerprint = id, provisional = false } = {}): CommandInit {
+  const idempotency = { fingerprint: Buffer.alloc(FINGERPRINT_BYTES, fingerprint), provisional };
+  return { ...command, clientId: Buffer.alloc(16, id), issuedAt: 1_700_000_000_000, idempotency };
+}
+
+const CLAIM = { kind: Kind.CMD_CLAIM };
+const deleteRange = (start: string, end: string): CommandInit => ({
+  kind: Kind.CMD_DELETE_RANGE,
+  key: bytes(start),
+  endKey: bytes(end),
+});
+
+async function idempotencyKeys(log: Recorder): Promise<void> {
+  const take = { kind: Kind.CMD_GET_SEQUENCE, key, step: 1 };
+  const failing = atomic({ key, ops: TxnOp.TXN_CHECK, expect: bytes("other") });
+  for (const how of ["first", "repeated"]) {
+    await log.log(`claim, ${how}`, keyed(1, CLAIM));
+    await log.log(`getSequence with a key, ${how}`, keyed(1, take));
+    await log.log(`a provisional check, ${how}`, keyed(2, failing, { provisional: true }));
+    await log.log(`a final check, ${how}`, keyed(2, failing));
+  }
+  await log.log("reuse a key", keyed(1, take, { fingerprint: 2 }));
+  await log.log("replace a result", keyed(1, { ...CLAIM, value: toBytes(CommandResult, { applied: true }) }));
+  await log.log("repeat a replaced result", keyed(1, take));
+}
+
 async function splitAndMerge(log: Recorder): Promise<void> {
   await log.log("split", {
     kind: Kind.CMD_SPLIT,
@@ -145,6 +173,8 @@ async function splitAndMerge(log: Recorder): Promise<void> {
   });
   await log.call("put beyond the region", { kind: Kind.CMD_PUT, ...row("y", "1") });
   await log.call("put in the child", { kind: Kind.CMD_PUT, ...row("y", "1") }, CHILD);
+  await log.log("delete a part of a range", keyed(3, deleteRange("l", "m")));
+  await log.log("delete its other part", keyed(3, deleteRange("m", "n")), CHILD);
   const begin = async (): Promise<Uint8Array> => {
     const [target, source] = [log.replica.region(REGION), log.replica.region(CHILD)];
     const attempt = { target: target.descriptor, source: source.descriptor, attempt: target.appliedIndex + 1 };
@@ -158,6 +188,7 @@ async function splitAndMerge(log: Recorder): Promise<void> {
   await log.log("roll back a merge", { kind: Kind.CMD_MERGE_ROLLBACK, value }, CHILD);
   await log.log("release a merge", { kind: Kind.CMD_MERGE_RELEASE, value });
   await log.log("commit a merge", { kind: Kind.CMD_MERGE_COMMIT, value: await begin() });
+  await log.log("repeat both parts", keyed(3, deleteRange("l", "n")));
 }
 
 async function maintenance(log: Recorder): Promise<void> {
@@ -173,6 +204,8 @@ async function maintenance(log: Recorder): Promise<void> {
     value: toBytes(Sweep, { begins: true, rows: ["da", "dx", "dy"].map(bytes) }),
   });
   await log.log("expire sessions", { kind: Kind.CMD_EXPIRE_SESSIONS, step: ttlMs });
+  await log.log("expire idempotency keys", { kind: Kind.CMD_EXPIRE_SESSIONS, step: ttlMs, idempotency: {} });
+  await log.log("claim an expired key", keyed(1, CLAIM));
 }
 
 async function standby(log: Recorder): Promise<void> {
@@ -192,5 +225,6 @@ async function standby(log: Recorder): Promise<void> {
 }
 
 export async function recordRegionCommands(log: Recorder): Promise<void> {
-  for (const part of [values, counters, locks, transactions, splitAndMerge, maintenance, standby]) await part(log);
+  for (const part of [values, counters, locks, transactions, idempotencyKeys, splitAndMerge, maintenance, standby])
+    await part(log);
 }

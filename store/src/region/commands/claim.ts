@@ -1,0 +1,23 @@
+/**
+ * CMD_CLAIM: records an idempotency key, and changes no row (docs/internals/idempotency-keys.md). It needs no grant,
+ * because it reaches only its own user's keys.
+ */
+import { RheaError } from "@rhea/common";
+import { IDEMPOTENCY_LEVEL, type Command } from "@rhea/proto";
+import { applied } from "./decision.js";
+
+function check({ idempotency }: Command): void {
+  if (idempotency === null) throw new RheaError("INVALID_ARGUMENT", "a claim without an idempotency key");
+}
+
+/** The rule for CMD_CLAIM in `table.ts`. A full disk takes it, because a delete needs it. */
+export const CLAIM_RULE = {
+  level: IDEMPOTENCY_LEVEL,
+  from: "client",
+  keys: "none",
+  conflicts: "none",
+  grows: false,
+  check,
+  readSet: (): readonly string[] => [],
+  decide: () => applied([]),
+} as const;

@@ -81,7 +81,9 @@ export class SimStore extends SimProcess<RunningStore> {
     const { env, isOver, onFatal } = incarnation;
     // A range delete uses a range tombstone only above `rangeRows` rows, and simulated ranges are small. Two stores in
     // three therefore get a low limit, and must agree with the third.
-    const limits = { rangeRows: [512, 0, 1][this.node.charCodeAt(this.node.length - 1) % 3] ?? 0 };
+    const variant = this.node.charCodeAt(this.node.length - 1) % 3;
+    // Likewise, only a large batch is sorted and filled in slices, so one store in three counts few writes as large.
+    const limits = { rangeRows: [512, 0, 1][variant] ?? 0, ...(variant === 0 && { batchWrites: 16 }) };
     const running = await startStore(configOf(this.#context, this.node), {
       env,
       openKv: async (directory) =>

@@ -33,9 +33,11 @@ export interface StoreLimits {
   readonly overlayBytes: number;
   /**
    * How long applied writes gather before they go to the key-value engine; 0: for one event-loop iteration.
-   * Default 200.
+   * Default 500.
    */
   readonly batchMs: number;
+  /** How many small writes gather at most before they go to the key-value engine. Default 2,560. */
+  readonly batchWrites: number;
   /** Free bytes on the data or log volume below which writes other than deletes get DISK_FULL; default 256 MiB. */
   readonly reserveBytes: number;
   /** Minimum retention of a removed peer's data, in ms of store uptime; default 600,000 (10 minutes). */

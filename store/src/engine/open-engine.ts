@@ -32,7 +32,8 @@ import { FlushQueue } from "../base/flush-queue.js";
 
 const DEFAULT_LIMITS: StoreLimits = {
   overlayBytes: 64 << 20,
-  batchMs: 200,
+  batchMs: 500,
+  batchWrites: 2_560,
   reserveBytes: 256 << 20,
   keepMs: 600_000,
   sessionMs: 600_000,
@@ -44,6 +45,11 @@ const DEFAULT_LIMITS: StoreLimits = {
   scanBytes: 1 << 20,
   entryBytes: 1 << 20,
 };
+
+/** Replicas get the same writes. If they flush after different counts, a commit need not wait for the busy one. */
+function batchLimitsOf({ batchMs, batchWrites }: StoreLimits, storeId: number) {
+  return { batchMs, batchWrites: batchWrites * (1 - (storeId % 7) / 32) };
+}
 
 /** Where log and host come from: `@rhea/raft`, or a test's. */
 export interface RaftConstructors {
@@ -82,7 +88,7 @@ export async function openEngine(
     kv,
     markers,
     maxBytes: limits.overlayBytes,
-    batchMs: limits.batchMs,
+    ...batchLimitsOf(limits, options.storeId),
     scheduler: env.scheduler,
     pause: () => yieldBeforeLongStep(env.scheduler),
     whenLogDurable: () => log.whenDurable?.(),

@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { folderPerTest } from "@rhea/testkit";
 import { describeKvEngine } from "../testing/engine-suite.js";
 import type { KvEngine } from "../kv/engine.js";
@@ -125,6 +126,17 @@ describe("leveldb engine", () => {
       while (read("b") === undefined) await Promise.resolve();
       assert.equal(read(), "new");
       await written;
+    });
+
+    it("shows a large batch's rows together while they enter the cache in slices", async () => {
+      const rowsOf = (value: string) => Object.fromEntries(Array.from({ length: 4_000 }, (_, i) => [`k${i}`, value]));
+      await write(rowsOf("old"));
+      const written = write(rowsOf("new")).then(() => true);
+      const seen = new Set<string>();
+      do seen.add(`${read("k0")} ${read("k3999")}`);
+      while (!(await Promise.race([written, setImmediate(false)])));
+      assert.ok(seen.has("new new") && !seen.has("new old"), [...seen].join());
+      assert.deepEqual([read("k0"), read("k3999")], ["new", "new"]);
     });
 
     it("tells keys of one length apart, short and long, within one batch", async () => {

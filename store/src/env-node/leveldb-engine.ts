@@ -4,7 +4,7 @@
  */
 import { RheaError, type KeyRange } from "@rhea/common";
 import { maxOpenFiles, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
-import { createYielder } from "../base/time-slices.js";
+import { createYielder, nextTurn } from "../base/time-slices.js";
 import {
   LARGE_ROW_BYTES,
   inSlices,
@@ -58,6 +58,8 @@ export interface LevelKvOptions {
 const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
+/** Written rows that enter the row cache per event-loop iteration. */
+const CACHE_SLICE = 1_024;
 const WRITE_BUFFER_BYTES = 64 * MIB;
 /** Values up to this size are cached when they are written. Larger ones would evict many rows for little gain. */
 const WRITE_THROUGH_BYTES = 512;
@@ -132,7 +134,9 @@ class LevelBatch implements KvBatch {
 
 class LevelKv implements KvEngine {
   readonly #database: Database;
-  /** Invariant: it agrees with LevelDB, except that it has the rows from before the batch that is being written. */
+  /**
+   * Invariant: it agrees with LevelDB, except that it may have the rows from before the batch that is being written.
+   */
   readonly #rows: RowCache;
   readonly #undo: UndoLog;
   readonly #pacer: FlushPacer;
@@ -261,7 +265,7 @@ class LevelKv implements KvEngine {
     this.#writing = batch;
     try {
       await this.#undo.record(batch.keys, { ...before, get }, commit);
-      this.#onWritten(batch);
+      await this.#onWritten(batch);
       const grownBytes = this.#database.logBytes - this.#level0.logBytes;
       if (grownBytes <= 0 || grownBytes >= LEVEL_0_RECOUNT.writeBufferRatio * this.writeBufferBytes)
         this.#countLevel0();
@@ -278,14 +282,16 @@ class LevelKv implements KvEngine {
     this.#level0 = { tables: this.#database.countLevel0Tables(), atMs: nodeClock.monotonicMs(), logBytes };
   }
 
-  #onWritten({ keys, values }: LevelBatch): void {
-    keys.forEach((key, at) => {
+  /** Until this ends, gets of the batch's keys bypass the row cache, which may still have their old rows. */
+  async #onWritten({ keys, values }: LevelBatch): Promise<void> {
+    for (const [at, key] of keys.entries()) {
+      if (at > 0 && at % CACHE_SLICE === 0) await nextTurn(nodeScheduler);
       const value = values[at] ?? null;
       const bytes = value?.length ?? 0;
       this.#prefetcher.onWritten(key, bytes);
       this.reclaimer.onWritten(key, value);
       const isWorthCaching = value !== null && bytes <= WRITE_THROUGH_BYTES;
       if (isWorthCaching || this.#rows.mayHave(key)) this.#rows.put(key, value);
-    });
+    }
   }
 }

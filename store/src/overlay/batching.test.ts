@@ -54,7 +54,14 @@ describe("overlay: writes that gather", () => {
 
   const REASONS: Record<string, () => unknown> = {
     "2 MiB": () => write("d2", 2 << 20),
-    "640 keys": () => Array.from({ length: 639 }, (_, i) => write(`e${i}`)),
+    "2,560 small writes": () => Array.from({ length: 2_559 }, (_, i) => write(`e${i}`)),
+    "640 writes of 1 KiB": () => Array.from({ length: 640 }, (_, i) => write(`e${i}`, 1_024)),
+    "2,560 writes of one key": () => Array.from({ length: 2_559 }, () => write("d1")),
+    "32 MiB written to one key": () => Array.from({ length: 32 }, () => write("d1", 1 << 20)),
+    "a pinned range among many writes": () => {
+      for (let i = 0; i < 640; i++) write(`e${i}`);
+      return overlay.pinRange({ start: "d", end: "e" }).close();
+    },
     "a flush": () => overlay.flush(),
     "a call to hurry": () => overlay.requestFlush(),
     "a scan": () => overlay.iterate({ start: "d", end: "e" }).close(),
@@ -71,6 +78,29 @@ describe("overlay: writes that gather", () => {
       assert.equal(await batchesAfter(BATCH_MS - 1), 1);
     });
   }
+
+  it("keep gathering below 2,560 small writes", async () => {
+    for (let i = 0; i < 2_559; i++) write(`e${i}`, 200);
+    assert.equal(await batchesAfter(BATCH_MS - 1), 0);
+  });
+
+  it("are copied in larger slices while the next batch or a flush waits", async () => {
+    const pausesOf = async (meanwhile: () => unknown): Promise<number> => {
+      let pauses = 0;
+      const pause = async () => {
+        if (pauses++ === 0) meanwhile();
+      };
+      overlay = await openOverlay(kv, { batchMs: BATCH_MS, batchWrites: 64, scheduler: time.scheduler, pause });
+      let untilDurable = 0;
+      overlay.markDirty({ regionId: 1, collect: () => () => (untilDurable = pauses) });
+      for (let i = 0; i < 64; i++) write(`e${i}`, 0);
+      await time.advance(0);
+      return untilDurable;
+    };
+    assert.equal(await pausesOf(() => undefined), 4);
+    assert.equal(await pausesOf(() => void overlay.flush()), 1);
+    assert.equal(await pausesOf(() => Array.from({ length: 64 }, (_, i) => write(`f${i}`, 0))), 1);
+  });
 
   it("go at once when they fill half of a small overlay", async () => {
     overlay = await open(10_000);

@@ -23,15 +23,17 @@ export interface Layer {
 export class MapLayer implements Layer {
   bytes = 0;
   readonly #writes = new Map<string, Buffer | undefined>();
-  /** Made at the first scan that meets this layer. */
+  /** Made at the first scan that meets this layer, or for its batch. */
   #sortedKeys: string[] | undefined;
+  /** The progress of {@link MapLayer.sortSome}: sorted runs one after another, and the keys that are in none yet. */
+  #sorting: { readonly runs: string[]; readonly rest: string[] } | undefined;
 
   get size(): number {
     return this.#writes.size;
   }
 
   put(key: string, value: Buffer | undefined): void {
-    this.#sortedKeys = undefined;
+    this.#sortedKeys = this.#sorting = undefined;
     const { size } = this.#writes;
     const replaced = this.#writes.get(key);
     this.#writes.set(key, value);
@@ -50,8 +52,28 @@ export class MapLayer implements Layer {
     return (this.#sortedKeys ??= [...this.#writes.keys()].sort())[index] ?? "";
   }
 
+  /** In key order once the layer is sorted. */
   entries(): Iterable<readonly [string, Buffer | undefined]> {
-    return this.#writes;
+    return this.#sortedKeys === undefined ? this.#writes : this.#entriesOf(this.#sortedKeys);
+  }
+
+  /**
+   * Takes one step of a sort, and returns whether the layer is sorted. A step sorts a run of `count` keys. The last one
+   * merges the runs, which the built-in sort does in a fraction of the time that unsorted keys take.
+   */
+  sortSome(count: number): boolean {
+    if (this.#sortedKeys === undefined) {
+      const { runs, rest } = (this.#sorting ??= { runs: [], rest: [...this.#writes.keys()] });
+      for (const key of rest.splice(-count).sort()) runs.push(key);
+      if (rest.length > 0) return false;
+      this.#sortedKeys = runs.sort();
+    }
+    this.#sorting = undefined;
+    return true;
+  }
+
+  *#entriesOf(keys: readonly string[]): Iterable<readonly [string, Buffer | undefined]> {
+    for (const key of keys) yield [key, this.#writes.get(key)];
   }
 }
 

@@ -93,12 +93,12 @@ describe("overlay", () => {
     overlay.markDirty({
       regionId: 7,
       collect: (put) => {
-        for (let client = 0; client < 9; client++) put(`Ls${client}`, encode);
+        for (let client = 0; client < 8; client++) put(`Ls${client}`, encode);
         return () => undefined;
       },
     });
     await overlay.flush();
-    assert.deepEqual(slices, [4, 3, 2], "a slice ends with the record that passes 2 MiB");
+    assert.deepEqual(slices, [5, 3], "a slice ends with the record that passes 2.5 MiB");
   });
 
   it("keeps a scan at the moment it was begun while turns and batches go on", async () => {

@@ -24,16 +24,13 @@ import {
   type KvSnapshot,
   type PrefetchPriority,
 } from "../kv/engine.js";
+import { fillBatch, type LocalRecord } from "./fill-batch.js";
 import { MapLayer, joinLayers, lowerBound, type Layer } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { BatchMarkers } from "./batch-markers.js";
 import { INTENTS, TXN_RECORDS } from "../format/keys.js";
 
-/**
- * A record's bytes, or a function that encodes them while the batch is built. Undefined deletes the record. The
- * function may run after later entries have been applied, so it must encode state that was captured in `collect`.
- */
-export type LocalRecord = Buffer | (() => Buffer) | undefined;
+export type { LocalRecord };
 
 /** A region or changelog whose metadata is flushed atomically with its writes. */
 export interface OverlayParticipant {
@@ -56,6 +53,8 @@ export interface OverlayOptions {
    * costs an fsync.
    */
   readonly batchMs: number;
+  /** A batch starts early after this many small writes. Overwrites count, so this bounds what a restart replays. */
+  readonly batchWrites: number;
   readonly scheduler: Scheduler;
   /** Awaited between the slices in which a large batch is made. */
   readonly pause: () => Promise<void>;
@@ -67,18 +66,17 @@ export interface OverlayOptions {
   readonly onFailed: (error: RheaError) => void;
 }
 
-/**
- * A batch of this size is flushed at once. All replicas flush at about the same time, so larger batches would show in
- * client latency.
- */
-const BATCH = { bytes: 2 << 20, keys: 640 } as const;
+/** A batch starts early when it holds `bytes`, or when `writtenBytes` were written, including overwritten values. */
+const BATCH = { bytes: 2 << 20, writtenBytes: 32 << 20 } as const;
+
+/** A value counts as one more write for each `bytes`, up to `max` in all. Large rows gain little from large batches. */
+const WRITE_WEIGHT = { bytes: 256, max: 4 } as const;
+
+/** The rows of a slice as a share of `batchWrites`, and the larger share if the next batch or a flush is waiting. */
+const SLICE_RATIO = { usual: 1 / 4, hurried: 1 } as const;
 
 /** Waiting layers are joined beyond this many, so that a lookup stays short while the disk is slow. */
 const MAX_WAITING_LAYERS = 8;
-
-/** The bytes added to a batch per event-loop iteration. Each key counts as KEY_BYTES beside its value. */
-const SLICE_BYTES = 2 << 20;
-const KEY_BYTES = 1_024;
 
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
@@ -95,6 +93,7 @@ export class Overlay {
   readonly #markers: BatchMarkers;
   readonly #maxBytes: number;
   readonly #batchMs: number;
+  readonly #batchWrites: number;
   readonly #scheduler: Scheduler;
   readonly #startWriteTimer: OverlayOptions["startWriteTimer"];
   readonly #whenLogDurable: OverlayOptions["whenLogDurable"];
@@ -105,6 +104,8 @@ export class Overlay {
   /** How many of the oldest sealed layers are being written; undefined if no batch is in flight. */
   #writing: number | undefined;
   #current = new MapLayer();
+  /** What was put since the last batch started, including overwrites. `writes` is weighted. */
+  #gathered = { writes: 0, bytes: 0 };
   #dirty = new Set<OverlayParticipant>();
   #failure: RheaError | undefined;
   /** Resolved by the batch that covers everything present when the caller asked. */
@@ -122,6 +123,7 @@ export class Overlay {
     this.#markers = options.markers;
     this.#maxBytes = options.maxBytes;
     this.#batchMs = options.batchMs;
+    this.#batchWrites = options.batchWrites;
     this.#scheduler = options.scheduler;
     this.#whenLogDurable = options.whenLogDurable;
     this.#pause = options.pause;
@@ -186,6 +188,9 @@ export class Overlay {
    */
   put(key: string, value: Buffer | undefined): void {
     this.#current.put(key, value);
+    const bytes = value?.length ?? 0;
+    this.#gathered.writes += Math.min(1 + Math.floor(bytes / WRITE_WEIGHT.bytes), WRITE_WEIGHT.max);
+    this.#gathered.bytes += bytes;
   }
 
   /** Adds a whole layer without copying it. The layer must not change afterwards. */
@@ -262,6 +267,8 @@ export class Overlay {
 
   /** Like {@link Overlay.pin}, for one range and a long time: it keeps only the `bytes` of buffered writes in it. */
   pinRange({ start, end }: KvRange): KvSnapshot & { readonly bytes: number } {
+    // Flush soon, or every later pin would walk these writes again.
+    if (this.#current.size > SLICE_RATIO.usual * this.#batchWrites) this.requestFlush();
     const own = new MapLayer();
     for (const layer of this.#sealed)
       for (let at = lowerBound(layer, start); at < layer.size && isInRange(layer.keyAt(at), start, end); at++)
@@ -286,8 +293,7 @@ export class Overlay {
   /** Call it after each apply cycle. Starts a flush if one is due, and otherwise schedules one. */
   scheduleFlush(): void {
     if (this.isFull) this.#fullCycles++;
-    const isLarge = this.#current.size >= BATCH.keys || this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
-    if (this.#isDue || isLarge || this.#batchMs === 0) this.#startBatch();
+    if (this.#isDue || this.#isBatchFull() || this.#batchMs === 0) this.#startBatch();
     else if (this.#timer === undefined && this.#hasWork()) {
       this.#timer = this.#scheduler.setTimer(this.#batchMs, () => {
         this.#isDue = true;
@@ -328,6 +334,13 @@ export class Overlay {
     return this.#sealed;
   }
 
+  /** Whether enough has gathered for the next batch. */
+  #isBatchFull(): boolean {
+    const { writes, bytes } = this.#gathered;
+    if (writes >= this.#batchWrites || bytes >= BATCH.writtenBytes) return true;
+    return this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
+  }
+
   #hasWork(): boolean {
     return this.#current.size > 0 || this.#sealed.length > (this.#writing ?? 0) || this.#dirty.size > 0;
   }
@@ -343,6 +356,7 @@ export class Overlay {
   #startBatch(): void {
     if (this.#writing !== undefined || this.#failure !== undefined) return;
     this.#isDue = false;
+    this.#gathered = { writes: 0, bytes: 0 };
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#seal();
@@ -364,7 +378,7 @@ export class Overlay {
     durable.push(this.#markers.mark(batch, regions, this.bytes));
     const flushes = this.#flushWaiters;
     this.#flushWaiters = [];
-    this.#write(batch, [...layers.map((layer) => layer.entries()), records]).then(
+    this.#write(batch, layers, records, flushes.length > 0).then(
       () => {
         this.#batches++;
         this.#sealed = this.#sealed.slice(layers.length);
@@ -378,20 +392,18 @@ export class Overlay {
     );
   }
 
-  async #write(batch: KvBatch, parts: readonly Iterable<readonly [string, LocalRecord]>[]): Promise<void> {
-    let bytes = 0;
-    for (const writes of parts) {
-      for (const [key, record] of writes) {
-        const value = typeof record === "function" ? record() : record;
-        const own = KEY_BYTES + (value?.length ?? 0);
-        if ((bytes += own) > SLICE_BYTES) {
-          await this.#pause();
-          bytes = own;
-        }
-        if (value === undefined) batch.delete(key);
-        else batch.put(key, value);
-      }
-    }
+  async #write(
+    batch: KvBatch,
+    layers: readonly Layer[],
+    records: ReadonlyMap<string, LocalRecord>,
+    isAwaited: boolean,
+  ): Promise<void> {
+    const rows = (): number => {
+      const isNextWaiting = this.#flushWaiters.length > 0 || this.#gathered.writes >= this.#batchWrites;
+      const isHurried = isAwaited || isNextWaiting || this.bytes > 2 * BATCH.bytes;
+      return Math.ceil(this.#batchWrites * (isHurried ? SLICE_RATIO.hurried : SLICE_RATIO.usual));
+    };
+    await fillBatch(batch, layers, records, { rows, pause: this.#pause });
     if (this.#whenLogDurable !== undefined) await this.#whenLogDurable();
     const stopTimer = this.#startWriteTimer?.();
     await this.#kv.write(batch);

@@ -93,6 +93,7 @@ export async function openOverlay(kv: KvEngine, given: Partial<OverlayOptions> =
     markers,
     maxBytes: 1 << 20,
     batchMs: 0,
+    batchWrites: 2_560,
     scheduler: new VirtualTime().scheduler,
     pause,
     onFailed: assert.ifError,

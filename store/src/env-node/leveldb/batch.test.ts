@@ -10,7 +10,8 @@ describe("a LevelDB batch", () => {
 
   for (const [name, rows, valueBytes, chained] of [
     ["of the usual size leaves no native memory to the garbage collector", 640, 4_096, 0],
-    ["of many rows is copied as it grows", 2_100, 1, 1],
+    ["of small rows is copied as it grows", 200, 100, 1],
+    ["of many rows is copied as it grows", 2_100, 300, 1],
     ["of many bytes is copied as it grows", 9, 1 << 20, 1],
   ] as const) {
     it(`${name}, and keeps the order of its writes`, async () => {

@@ -1,9 +1,10 @@
 /**
  * The writes of one LevelDB batch, in whichever of classic-level's two forms suits their size.
  *
- * A chained batch keeps its native copy of the rows until a full garbage collection, and V8 does not count that memory.
- * A follower collects seldom, and would hold hundreds of megabytes. An array's copy is freed with the write, but is
- * made in one step. So only a batch that is too large for one step is chained.
+ * A chained batch is filled row by row, at half the cost of an array. But it keeps its native copy of the rows until it
+ * is garbage collected, and V8 does not count that memory. A follower seldom collects its old generation, and with
+ * large rows would hold hundreds of megabytes. An array's copy is freed with the write, but is made in one step. So a
+ * batch is chained only if its rows are small, or if it is too large for one step.
  */
 import type { BatchOperation, ChainedBatch } from "classic-level";
 import { asBuffer, fromLatin1 } from "@rhea/common";
@@ -13,6 +14,8 @@ import { scratchKey } from "./scratch-key.js";
 
 /** Copying either amount takes about 10 ms. */
 const MAX_ARRAY = { rows: 2_048, bytes: 8 << 20 } as const;
+/** The rows count as small if this many of the first have at most this size together. */
+const SMALL_ROWS = { rows: 128, bytes: 32 << 10 } as const;
 
 export class DatabaseBatch implements KvBatch {
   readonly #level: Level;
@@ -44,7 +47,10 @@ export class DatabaseBatch implements KvBatch {
 
   #reserve(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#chained || (this.#operations.length < MAX_ARRAY.rows && this.#bytes <= MAX_ARRAY.bytes)) return;
+    if (this.#chained) return;
+    const rows = this.#operations.length;
+    const areSmall = rows === SMALL_ROWS.rows && this.#bytes <= SMALL_ROWS.bytes;
+    if (!areSmall && rows < MAX_ARRAY.rows && this.#bytes <= MAX_ARRAY.bytes) return;
     this.#chained = this.#level.batch();
     for (const operation of this.#operations.splice(0)) {
       if (operation.type === "put") this.#chained.put(operation.key, operation.value);

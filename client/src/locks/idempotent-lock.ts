@@ -36,7 +36,8 @@ export async function acquireOnce(
     if (!isProvisional || response.isRepeat) return { fencingToken: response.owner?.fencingToken ?? 0 };
     const pollUntilMs = Math.min(untilMs, ctx.clock.monotonicMs() + Math.max(MIN_POLL_MS, leaseMs / POLLS_PER_LEASE));
     await requests.waitUntilFree(sinceMs, pollUntilMs, signal).catch((error: unknown) => {
-      if (RheaError.from(error).code !== "DEADLINE_EXCEEDED") throw error;
+      // The next command has a whole timeout to outlast an election.
+      if (!["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE"].includes(RheaError.from(error).code)) throw error;
     });
   }
 }

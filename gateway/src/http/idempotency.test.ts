@@ -171,6 +171,17 @@ describe("a write with an Idempotency-Key", function () {
     assert.equal((await other.send(line, undefined, key)).json.handle, json.handle);
   });
 
+  it("gives one grant to repeats that wait at the same time", async () => {
+    const { one, other } = await begin();
+    const { handle } = (await one.send("POST /v1/locks/raced?leaseMs=600000")).json;
+    const [line, key] = ["POST /v1/locks/raced?leaseMs=1000&waitMs=50000", newKey()];
+    const waiting = [one, other].map((via) => via.send(line, undefined, key));
+    for (const via of [one, other]) await via.untilMetric(/^rhea_gateway_waiting\w* 1$/m);
+    await one.send(`DELETE /v1/locks/raced?handle=${handle}`);
+    const [first, second] = await Promise.all(waiting);
+    assert.deepEqual([first!.status, second!.status, second!.json.fencingToken], [200, 200, first!.json.fencingToken]);
+  });
+
   it("is refused for another request, in whichever region", async () => {
     const { one, get } = await begin();
     const key = newKey();

@@ -21,6 +21,8 @@ import { mayRead, mayWrite } from "./grants.js";
  * carry data into the log or sessions.
  */
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
+/** A claim needs no grant either. */
+const BARE_CLAIM_BYTES = 64;
 
 /**
  * The store's hello; with an error where the client is refused. It must need no grants, because other stores read its
@@ -86,6 +88,8 @@ export function admitCommand(
       "INVALID_ARGUMENT",
       `a command that does nothing has ${bytes.length} bytes: send its kind alone`,
     );
+  if (command.kind === CommandKind.CMD_CLAIM && (command.value !== null || bytes.length > BARE_CLAIM_BYTES))
+    return new RheaError("INVALID_ARGUMENT", `a claim has ${bytes.length} bytes: send its idempotency key alone`);
   return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
 }
 

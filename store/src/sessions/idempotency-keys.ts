@@ -20,9 +20,9 @@ import {
 } from "./session-table.js";
 
 /** A longer slice makes fewer rows, but each write stores its slice's row again. */
-const SLICE_MS = 256;
+const SLICE_MS = 512;
 /** The credit covers the row of a slice at about 10,000 keys a second. */
-const POLICY: TablePolicy = { evicts: "oldest issued", creditBytes: 64 << 10 };
+const POLICY: TablePolicy = { evicts: "oldest issued", creditBytes: 128 << 10 };
 /** No key has this seq. */
 const UNUSED_SEQ = 0;
 

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { ROUTES } from "../routes/index.js";
 import { useGateways } from "../testing/gateways.js";
-import { parseIdempotencyKey } from "./idempotency.js";
+import { fingerprintOf, parseIdempotencyKey } from "./idempotency.js";
+import type { Call } from "./route.js";
 
 function uuidV7(timeMs = Date.now()): string {
   const time = timeMs.toString(16).padStart(12, "0");
@@ -25,6 +26,14 @@ describe("the form of an Idempotency-Key", () => {
       .flatMap((_, at) => ["", "g"].map((to) => uuid.slice(0, at) + to + uuid.slice(at + 1)));
     for (const text of ["", `"${uuid}`, `${uuid}, ${uuid}`, uuid.replace("-7c", "-4c"), ...damaged])
       assert.throws(() => parseIdempotencyKey(text, timeMs), { status: 400, message: /version 7/ }, text);
+  });
+});
+
+describe("a request's fingerprint", () => {
+  it("is that of earlier releases, whose gateway may have taken the first attempt", () => {
+    const put = ROUTES.find(({ operation }) => operation === "put")!;
+    const call = { key: Buffer.from("k"), query: { ttlMs: 5 }, headers: { "if-match": "*" } } as Call;
+    assert.equal(fingerprintOf(put, call, Buffer.from("v")).toString("hex"), "650b9dc55c26a752");
   });
 });
 

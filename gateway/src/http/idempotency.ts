@@ -43,7 +43,7 @@ export function parseIdempotencyKey(header: string, nowMs: number): { digits: st
 }
 
 /** Gateways of different releases must derive the same, or a repeat during an upgrade would count as a reuse. */
-function fingerprintOf({ operation }: Route, { key, query, headers }: Call, body: Buffer): Buffer {
+export function fingerprintOf({ operation }: Route, { key, query, headers }: Call, body: Buffer): Buffer {
   const parameters = Object.entries(query as object).sort(([a], [b]) => (a < b ? -1 : 1));
   const head = [operation, key.toString("latin1"), parameters, headers["if-match"], headers["if-none-match"]];
   return createHash("sha256").update(JSON.stringify(head)).update(body).digest().subarray(0, FINGERPRINT_BYTES);

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { RheaError } from "@rhea/common";
+import { Command, CommandKind, decodeLoggedCommand, toBytes, type CommandInit } from "@rhea/proto";
+import type { StoreEngineOptions } from "../../base/api.js";
+import { admitCommand } from "../../service/admit.js";
+import { permissionsOf } from "../../service/grants.js";
+import { checkCommand, levelOf } from "./table.js";
+
+const idempotency = { fingerprint: Buffer.alloc(8) };
+const encode = (init: CommandInit = {}): Uint8Array =>
+  toBytes(Command, {
+    kind: CommandKind.CMD_CLAIM,
+    clientId: Buffer.alloc(16),
+    issuedAt: 2 ** 52,
+    idempotency,
+    ...init,
+  });
+
+describe("a command with an idempotency key", () => {
+  it("needs feature level 12, and has no key in an earlier entry", () => {
+    const bytes = encode({ kind: CommandKind.CMD_PUT });
+    assert.equal(levelOf(Command.decode(bytes)), 12);
+    assert.equal(decodeLoggedCommand(bytes, 11).idempotency, null);
+  });
+
+  for (const [what, init] of Object.entries({
+    "a claim without a key": { idempotency: null },
+    "a key without an id": { clientId: Buffer.alloc(0) },
+    "a short fingerprint": { idempotency: { fingerprint: Buffer.alloc(7) } },
+    "a list": { kind: CommandKind.CMD_PUT_LIST, entries: [{ key: Buffer.from("k") }] },
+  }))
+    it(`is refused as ${what}`, () =>
+      assert.throws(() => checkCommand(Command.decode(encode(init)), 50), { code: "INVALID_ARGUMENT" }));
+
+  it("can be claimed by a user without grants, but not with any data", () => {
+    const options = { permissionsOf: () => permissionsOf([]) } as unknown as StoreEngineOptions;
+    const isRefused = (init: CommandInit): boolean =>
+      admitCommand(encode(init), { clusterId: 1, role: "client", name: "ada" }, options) instanceof RheaError;
+    assert.deepEqual([{}, { value: Buffer.from("v") }, { key: Buffer.alloc(100) }].map(isRefused), [false, true, true]);
+  });
+});

@@ -7,8 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { connectAdmin } from "@rhea/client/env-node";
+import { connect, connectAdmin } from "@rhea/client/env-node";
 import { inspectLocalCluster, pickPort, startLocalCluster } from "@rhea/operator/env-node";
+import { metricsOf } from "./harness/probes.js";
 import { areInstalled, isAlive, killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { etcdctl } from "./harness/real-etcd.js";
 
@@ -64,6 +65,17 @@ describe("rhea", function () {
     const read = async (path: string) => (await fetch(url + path)).text();
     await until("the dashboard shows Ready", async () => (await read("api/activity")).includes('"type":"Ready"'));
     assert.ok((await read("api/keys")).includes(`rheactl --data-dir '${dataDir}' put`));
+  });
+
+  it("starts a cluster whose clients pack their concurrent calls", async () => {
+    const base = await freeBase();
+    await foreground(base);
+    const client = await connect({ pd: [`127.0.0.1:${base}`], timeoutMs: WAIT_MS });
+    const isPacking = async (): Promise<boolean> => {
+      await Promise.all([client.put("a", "1"), client.put("b", "2")]);
+      return /^rhea_store_packed_calls_total [1-9]/m.test(await metricsOf(`127.0.0.1:${base + 11}`));
+    };
+    await until("the metric counts a pack", isPacking, WAIT_MS).finally(() => client.close());
   });
 
   it("serves HTTP despite a taken port, after --once and after each crash, also without PD, until --stop", async () => {

@@ -674,6 +674,7 @@ export declare const CommandKind: {
   readonly CMD_TRANSACTION: 18;
   readonly CMD_INVOKE: 20;
   readonly CMD_CLAIM: 21;
+  readonly CMD_PUT_EACH: 22;
   readonly CMD_SPLIT: 32;
   readonly CMD_MERGE_PREPARE: 33;
   readonly CMD_MERGE_COMMIT: 34;
@@ -1212,6 +1213,7 @@ export declare const ReadKind: {
   readonly READ_NONE: 0;
   readonly READ_GET: 1;
   readonly READ_MULTI_GET: 2;
+  readonly READ_GET_EACH: 24;
   readonly READ_CONTAINS_KEY: 3;
   readonly READ_SCAN: 4;
   readonly READ_REVERSE_SCAN: 5;
@@ -1547,6 +1549,7 @@ export interface ReadResult {
   featureLevel: number;
   lastKey: Uint8Array | null;
   stamps: ReadStamp[];
+  valueSizes: number[];
   leaderStoreId: number;
   membersChanged: boolean;
   slowCause: string;
@@ -1563,6 +1566,7 @@ export interface ReadResultInit {
   readonly featureLevel?: number | undefined;
   readonly lastKey?: Uint8Array | null | undefined;
   readonly stamps?: readonly ReadStampInit[] | undefined;
+  readonly valueSizes?: readonly number[] | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly membersChanged?: boolean | undefined;
   readonly slowCause?: string | undefined;
@@ -1573,21 +1577,25 @@ export interface KvResult {
   error: Error | null;
   commandResult: Uint8Array;
   read: ReadResult | null;
+  unpacked: boolean;
 }
 export interface KvResultInit {
   readonly id?: number | undefined;
   readonly error?: ErrorInit | null | undefined;
   readonly commandResult?: Uint8Array | undefined;
   readonly read?: ReadResultInit | null | undefined;
+  readonly unpacked?: boolean | undefined;
 }
 export declare const KvResult: MessageCodec<KvResult, KvResultInit>;
 export interface KvResponses {
   hello: StoreHello | null;
   results: KvResult[];
+  featureLevel: number;
 }
 export interface KvResponsesInit {
   readonly hello?: StoreHelloInit | null | undefined;
   readonly results?: readonly KvResultInit[] | undefined;
+  readonly featureLevel?: number | undefined;
 }
 export declare const KvResponses: MessageCodec<KvResponses, KvResponsesInit>;
 export interface StoreHello {

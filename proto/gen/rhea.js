@@ -1198,7 +1198,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_INVOKE":20,"CMD_CLAIM":21,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_INVOKE":20,"CMD_CLAIM":21,"CMD_PUT_EACH":22,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -2160,7 +2160,7 @@ function writeKeyReservation({ transactionId: $transactionId, startedAt: $starte
 }
 export const KeyReservation = { encode: writeKeyReservation, decode: (bytes) => readKeyReservation(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_WATCH_LOCK":14,"READ_SCAN_LOCKS":15,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11,"READ_FENCE":22,"READ_ROWS":23};
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_GET_EACH":24,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_WATCH_LOCK":14,"READ_SCAN_LOCKS":15,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11,"READ_FENCE":22,"READ_ROWS":23};
 
 export const SnapshotStep = {"SNAPSHOT_READ":0,"SNAPSHOT_STAMP":1,"SNAPSHOT_PIN":2,"SNAPSHOT_VALIDATE":3,"SNAPSHOT_READ_PINNED":4,"SNAPSHOT_CUT":5,"SNAPSHOT_RENEW":6,"SNAPSHOT_RELEASE":7};
 
@@ -2728,6 +2728,7 @@ function readReadResult(r) {
   let $lastKey = null;
   let $featureLevel = 0;
   let $stamps = [];
+  let $valueSizes = [];
   let $leaderStoreId = 0;
   let $membersChanged = false;
   let $slowCause = "";
@@ -2745,15 +2746,17 @@ function readReadResult(r) {
       case 82: $lastKey = r.bytes(); break;
       case 88: $featureLevel = r.uint32(); break;
       case 106: { const end = r.enter(); $stamps.push(readReadStamp(r)); r.leave(end); break; }
+      case 112: $valueSizes.push(r.uint32()); break;
+      case 114: { const end = r.enter(); while (r.pos < r.len) $valueSizes.push(r.uint32()); r.leave(end); break; }
       case 128: $leaderStoreId = r.uint64(); break;
       case 136: $membersChanged = r.bool(); break;
       case 146: $slowCause = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause };
+  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, stamps: $stamps, valueSizes: $valueSizes, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause };
 }
-function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause }, w = new Writer()) {
+function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, stamps: $stamps, valueSizes: $valueSizes, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($exists != null && $exists !== false) w.uint32(16).bool($exists);
   if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(26).fork()).ldelim();
@@ -2765,6 +2768,7 @@ function writeReadResult({ value: $value, exists: $exists, entries: $entries, mo
   if ($lastKey != null) w.uint32(82).bytes($lastKey);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(88).uint32($featureLevel);
   if ($stamps != null) for (let i = 0; i < $stamps.length; i++) writeReadStamp($stamps[i], w.uint32(106).fork()).ldelim();
+  if ($valueSizes != null && $valueSizes.length > 0) { w.uint32(114).fork(); for (const v of $valueSizes) w.uint32(v); w.ldelim(); }
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(128).uint64($leaderStoreId);
   if ($membersChanged != null && $membersChanged !== false) w.uint32(136).bool($membersChanged);
   if ($slowCause != null && $slowCause !== "") w.uint32(146).string($slowCause);
@@ -2777,6 +2781,7 @@ function readKvResult(r) {
   let $error = null;
   let $commandResult = NO_BYTES;
   let $read = null;
+  let $unpacked = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2784,16 +2789,18 @@ function readKvResult(r) {
       case 18: { const end = r.enter(); $error = readError(r); r.leave(end); break; }
       case 26: $commandResult = r.bytes(); break;
       case 34: { const end = r.enter(); $read = readReadResult(r); r.leave(end); break; }
+      case 40: $unpacked = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { id: $id, error: $error, commandResult: $commandResult, read: $read };
+  return { id: $id, error: $error, commandResult: $commandResult, read: $read, unpacked: $unpacked };
 }
-function writeKvResult({ id: $id, error: $error, commandResult: $commandResult, read: $read }, w = new Writer()) {
+function writeKvResult({ id: $id, error: $error, commandResult: $commandResult, read: $read, unpacked: $unpacked }, w = new Writer()) {
   if ($id != null && $id !== 0) w.uint32(8).uint64($id);
   if ($error != null) writeError($error, w.uint32(18).fork()).ldelim();
   if ($commandResult != null && $commandResult.length > 0) w.uint32(26).bytes($commandResult);
   if ($read != null) writeReadResult($read, w.uint32(34).fork()).ldelim();
+  if ($unpacked != null && $unpacked !== false) w.uint32(40).bool($unpacked);
   return w;
 }
 export const KvResult = { encode: writeKvResult, decode: (bytes) => readKvResult(readerOf(bytes)) };
@@ -2801,19 +2808,22 @@ export const KvResult = { encode: writeKvResult, decode: (bytes) => readKvResult
 function readKvResponses(r) {
   let $hello = null;
   let $results = [];
+  let $featureLevel = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $hello = readStoreHello(r); r.leave(end); break; }
       case 18: { const end = r.enter(); $results.push(readKvResult(r)); r.leave(end); break; }
+      case 24: $featureLevel = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { hello: $hello, results: $results };
+  return { hello: $hello, results: $results, featureLevel: $featureLevel };
 }
-function writeKvResponses({ hello: $hello, results: $results }, w = new Writer()) {
+function writeKvResponses({ hello: $hello, results: $results, featureLevel: $featureLevel }, w = new Writer()) {
   if ($hello != null) writeStoreHello($hello, w.uint32(10).fork()).ldelim();
   if ($results != null) for (let i = 0; i < $results.length; i++) writeKvResult($results[i], w.uint32(18).fork()).ldelim();
+  if ($featureLevel != null && $featureLevel !== 0) w.uint32(24).uint32($featureLevel);
   return w;
 }
 export const KvResponses = { encode: writeKvResponses, decode: (bytes) => readKvResponses(readerOf(bytes)) };

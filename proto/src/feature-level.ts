@@ -110,6 +110,8 @@ export const HANDLERS_LEVEL = 12;
 export const IDEMPOTENCY_LEVEL = 12;
 /** From this level on a cluster with a standby starts closed, and a standby can be opened for a drill. */
 export const DRILL_LEVEL = 12;
+/** From this level on clients pack concurrent puts and gets. */
+export const PACKS_LEVEL = 12;
 
 /** The message for a feature that the cluster cannot use yet. Pass the cluster's `activeLevel` if it is known. */
 export function needsLevel(feature: string, level: number, activeLevel?: number): string {

@@ -50,6 +50,7 @@ export {
   REVISION_SAMPLES_LEVEL,
   QUOTA_ALARM_LEVEL,
   MERGE_LEVEL,
+  PACKS_LEVEL,
   PLACEMENT_WAIT_LEVEL,
   PROCEDURES_LEVEL,
   RAISE_LEVEL,
@@ -99,7 +100,9 @@ export {
   TRANSACTION_LIMITS,
   WATCH_LIMITS,
   maxKeysOf,
+  PACK_LIMITS,
 } from "./limits.js";
+export { callsIn, getsOf, idInPack, isPackOfGets, isPackOfPuts, putsOf } from "./packs.js";
 export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export { RAFT_TYPES } from "./raft-types.js";

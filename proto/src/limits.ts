@@ -17,6 +17,9 @@ export const LIMITS = {
   sessionWindow: 4_096,
 } as const;
 
+/** Inclusive limits of a pack of puts or gets. `bytes`: of its keys and values. */
+export const PACK_LIMITS = { calls: 128, bytes: 64 << 10 } as const;
+
 /** Inclusive bounds of a lock request. */
 export const LOCK_LIMITS = {
   minLeaseMs: 100,
@@ -112,6 +115,7 @@ export const TRANSACTION_LIMITS = {
 /** The most keys that one command of a kind may list. Checked before the command enters the log, never at apply. */
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
   if (kind === CommandKind.CMD_TRANSACTION) return TRANSACTION_LIMITS.operations;
+  if (kind === CommandKind.CMD_PUT_EACH) return PACK_LIMITS.calls;
   return kind === CommandKind.CMD_EXECUTE ? PROCEDURE_LIMITS.keys : LIMITS.writtenKeys;
 }
 

@@ -19,7 +19,7 @@ import {
 import type { KnownCluster } from "../known-cluster.js";
 import { timeoutOf, type CallOptions, type ClientOptions } from "../options.js";
 import type { Router } from "../routing/router.js";
-import { Operation, type OperationInit } from "../sending/operation.js";
+import { Operation, type OperationInit, type Response } from "../sending/operation.js";
 import type { Sender } from "../sending/sender.js";
 
 /** Shared by the calls of one client. Pass the object itself, not a copy: per-client caches are keyed by it. */
@@ -130,8 +130,8 @@ export function setCommand(operation: Operation, init: CommandInit): void {
 }
 
 /** Reads the outcome of a command. Throws the error that it had at apply. */
-export function commandResult(result: KvResult, operation?: Operation): CommandResult {
-  const decoded = CommandResult.decode(result.commandResult);
+export function commandResult(result: Response, operation?: Operation): CommandResult {
+  const decoded = result.decoded ?? CommandResult.decode(result.commandResult);
   if (decoded.repeated) operation?.idempotency?.onRepeat?.();
   if (decoded.error !== null) throw errorFromWire(decoded.error);
   return decoded;

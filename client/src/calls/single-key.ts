@@ -19,10 +19,12 @@ import {
   commandResult,
   readResult,
   encodeCommand,
+  idempotencyOf,
   submit,
   type CommandBody,
   type CallContext,
 } from "./call-context.js";
+import { fitsPack } from "../sending/packs.js";
 import { deleteOf, putOf, writeInTransaction } from "./transaction-command.js";
 
 /** A key's value with its version. */
@@ -154,8 +156,52 @@ function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
       const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
       const request = { kind, key: bytes, stale, maxStalenessMs };
       if (kind === ReadKind.READ_MULTI_GET) Object.assign(request, { keys: [bytes], withRevisions: true });
-      const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject } as const;
+      const packEntry = kind === ReadKind.READ_GET && !stale && !maxStalenessMs ? request : undefined;
+      const init = {
+        name,
+        routeKey,
+        read: request,
+        packEntry,
+        isStale,
+        prefers,
+        priority,
+        decode,
+        resolve,
+        reject,
+      } as const;
       submit(ctx, new Operation(init), options);
+    });
+}
+
+type Write = <T>(key: Key, input: WriteInput, decode: Decode<T>, options: WriteOptions | undefined) => Promise<T>;
+
+function createWrite(ctx: CallContext, priority: "normal" | "sheddable"): Write {
+  const encode = (operation: Operation): void => encodeCommand(ctx, operation, operation.context as CommandBody);
+
+  return (key, input, decode, options) =>
+    new Promise((resolve, reject) => {
+      const { name, kind, value, expect, step } = input;
+      if (value === undefined && "value" in input && kind !== CommandKind.CMD_COMPARE_AND_PUT) {
+        const why = `${name}: no value given; use "" for an empty one; delete removes a key`;
+        throw new RheaError("INVALID_ARGUMENT", why);
+      }
+      const bytes = encodeKey(key);
+      const context = {
+        kind,
+        key: bytes,
+        value: value === undefined ? undefined : encodeValue(value),
+        expect: expect === undefined ? undefined : encodeValue(expect, "expect"),
+        step,
+        ttlMs: value === undefined ? undefined : ttlOf(options),
+      } satisfies CommandBody;
+      const isPlainPut = kind === CommandKind.CMD_PUT && context.ttlMs === undefined && !idempotencyOf(options);
+      const packEntry = isPlainPut && fitsPack(context) ? context : undefined;
+      const routeKey = toLatin1(bytes);
+      submit(
+        ctx,
+        new Operation({ name, routeKey, encode, context, packEntry, priority, decode, resolve, reject }),
+        options,
+      );
     });
 }
 
@@ -167,28 +213,7 @@ function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
 export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
   // A caller who raises `maxOutstanding` wants a long queue, so its calls are not rejected early under overload.
   const priority = ctx.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
-  const encode = (operation: Operation): void => encodeCommand(ctx, operation, operation.context as CommandBody);
-
-  const write = <T>(key: Key, input: WriteInput, decode: Decode<T>, options: WriteOptions | undefined): Promise<T> =>
-    new Promise((resolve, reject) => {
-      const { name, kind, value, expect, step } = input;
-      if (value === undefined && "value" in input && kind !== CommandKind.CMD_COMPARE_AND_PUT) {
-        const why = `${name}: no value given; use "" for an empty one; delete removes a key`;
-        throw new RheaError("INVALID_ARGUMENT", why);
-      }
-      const bytes = encodeKey(key);
-      const context: CommandBody = {
-        kind,
-        key: bytes,
-        value: value === undefined ? undefined : encodeValue(value),
-        expect: expect === undefined ? undefined : encodeValue(expect, "expect"),
-        step,
-        ttlMs: value === undefined ? undefined : ttlOf(options),
-      };
-      const routeKey = toLatin1(bytes);
-      submit(ctx, new Operation({ name, routeKey, encode, context, priority, decode, resolve, reject }), options);
-    });
-
+  const write = createWrite(ctx, priority);
   const read = createRead(ctx, priority);
 
   return {

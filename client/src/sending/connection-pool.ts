@@ -72,6 +72,7 @@ export class ConnectionPool {
       maxInflight: maxInflightPerStore,
       forRestore: this.#deps.options.forRestore,
       clientId: this.#deps.sessions.current(clock.monotonicMs()).clientId,
+      sessions: this.#deps.sessions,
       onResult: this.#deps.onResult,
       onLost: this.#deps.onLost,
     });

@@ -2,7 +2,7 @@
  * The state of one request to one region, across all its attempts. Calls create operations, and the sender drives them.
  */
 import type { RheaError } from "@rhea/common";
-import type { IdempotencyKey, KvResult, ReadInit } from "@rhea/proto";
+import type { CommandResult, IdempotencyKey, KvResult, ReadInit } from "@rhea/proto";
 import type { ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import type { StoreLoad } from "./concurrency-limiter.js";
@@ -57,6 +57,15 @@ export interface AttemptConnection {
   abandon(operation: Operation): void;
 }
 
+/** A plain put or get, as it stands in a pack. */
+export interface PackEntry {
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array | undefined;
+}
+
+/** A store's response. `decoded`: for a put of a pack, in place of `commandResult`. */
+export type Response = KvResult & { readonly decoded?: CommandResult };
+
 export interface OperationInit {
   /** The call's name, for messages. */
   readonly name: string;
@@ -73,6 +82,8 @@ export interface OperationInit {
   readonly read?: ReadInit | undefined;
   /** Makes the read for a region (a scan page ends where its region ends). */
   readonly readFor?: ((operation: Operation, route: Route) => ReadInit) | undefined;
+  /** Set if its first attempt may travel in a pack. */
+  readonly packEntry?: PackEntry | undefined;
   readonly span?: Span | undefined;
   /** The only store that can answer, and the route to name. The operation is retried only while that store is busy. */
   readonly target?: { readonly storeId: number; readonly route: Route } | undefined;
@@ -140,6 +151,9 @@ export class Operation {
   /** Identifies a write in place of `identity`. */
   idempotency: IdempotencyKey | undefined = undefined;
 
+  /** Dropped after the first attempt. While it is set, a put is encoded only when it is sent. */
+  packEntry: PackEntry | undefined;
+
   // Set before the first attempt, and shared by all attempts.
 
   /** An encoded Command. Only {@link Operation.reissue} has it encoded again. */
@@ -198,6 +212,7 @@ export class Operation {
     this.isWrite = init.encode !== undefined && init.isReadOnly !== true;
     this.read = init.read;
     this.readFor = init.readFor;
+    this.packEntry = init.packEntry;
     this.span = init.span;
     this.target = init.target;
     this.isStale = init.isStale ?? false;
@@ -225,7 +240,7 @@ export class Operation {
   get bytes(): number {
     if (this.command !== undefined) return this.command.length + 16;
     const keys = this.read?.keys;
-    if (keys === undefined) return 64 + this.routeKey.length;
+    if (keys === undefined) return 64 + this.routeKey.length + (this.packEntry?.value?.length ?? 0);
     let sum = 16;
     for (const key of keys) sum += key.length + 4;
     return sum;

@@ -287,7 +287,9 @@ export class Sender {
       return;
     }
     if (operation.priority === "sheddable" && operation.load === undefined && this.#shed(operation, route, now)) return;
-    if (operation.command === undefined && operation.encode !== undefined && !this.#encode(operation, operation.encode))
+    if (operation.attempts > 0) operation.packEntry = undefined;
+    const { command, packEntry, encode } = operation;
+    if (command === undefined && packEntry === undefined && encode !== undefined && !this.#encode(operation, encode))
       return;
     const connection = this.#choose(operation, route, now);
     if (connection === undefined && operation.target !== undefined) {

@@ -38,13 +38,13 @@ export class Session {
     return this.#lowest;
   }
 
-  /** False while its window is full, or a write hangs. */
-  hasCapacity(nowMs: number): boolean {
+  /** False while its window has no space for `writes`, or a write hangs. */
+  hasCapacity(nowMs: number, writes = 1): boolean {
     if (this.#seenLowest !== this.#lowest || this.#lowest === this.#next) {
       this.#seenLowest = this.#lowest;
       this.#seenSinceMs = nowMs;
     }
-    return this.#next - this.#lowest < SESSION_WINDOW && nowMs - this.#seenSinceMs < STUCK_MS;
+    return this.#next + writes - this.#lowest <= SESSION_WINDOW && nowMs - this.#seenSinceMs < STUCK_MS;
   }
 
   /** Allocates the next seq. Requires {@link Session.hasCapacity}. */
@@ -97,13 +97,14 @@ export class Sessions {
     return this.#sessions.length;
   }
 
-  /** A session with capacity for a write at monotonic `nowMs`. */
-  current(nowMs: number): Session {
-    if (!this.#current.hasCapacity(nowMs) || this.#left-- === 0) {
-      const next = this.#sessions.find((session) => session.hasCapacity(nowMs)) ?? new Session(this.#rng.bytes(16));
+  /** A session with capacity for `writes` at monotonic `nowMs`. */
+  current(nowMs: number, writes = 1): Session {
+    if (!this.#current.hasCapacity(nowMs, writes) || (this.#left -= writes) < 0) {
+      const next =
+        this.#sessions.find((session) => session.hasCapacity(nowMs, writes)) ?? new Session(this.#rng.bytes(16));
       this.#sessions = [...this.#sessions.filter((session) => session !== next), next];
       this.#current = next;
-      this.#left = SESSION_WINDOW - 1;
+      this.#left = SESSION_WINDOW - writes;
     }
     return this.#current;
   }

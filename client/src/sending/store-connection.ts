@@ -18,7 +18,9 @@ import {
 } from "@rhea/common";
 import {
   KvMethods,
+  PACKS_LEVEL,
   PROTOCOL_VERSION,
+  idInPack,
   type KvOperationInit,
   type KvRequestsInit,
   type KvResponses,
@@ -29,6 +31,8 @@ import { OPENING_MS } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
 import type { AttemptConnection, Operation } from "./operation.js";
+import { divideResult, encodePack, intoPacks } from "./packs.js";
+import type { Sessions } from "./session.js";
 import { RoundTrip } from "./round-trip.js";
 import type { BatchedConnection, SendBatcher } from "./send-batcher.js";
 
@@ -71,6 +75,7 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock"> {
   readonly maxInflight: number;
   readonly isBatching: boolean;
   readonly batcher: SendBatcher;
+  readonly sessions: Sessions;
   readonly forRestore: boolean;
   /** A response arrived. The connection no longer tracks the operation. */
   readonly onResult: (operation: Operation, result: KvResult, connection: StoreConnection) => void;
@@ -93,7 +98,8 @@ export function addStats(sum: ConnectionStats, more: Readonly<ConnectionStats>):
 /** A region's part of a message under construction. */
 interface Group {
   readonly route: Route;
-  readonly message: RegionOperationsInit & { timeoutMs: number; readonly operations: KvOperationInit[] };
+  readonly operations: Operation[];
+  timeoutMs: number;
 }
 
 export class StoreConnection implements AttemptConnection, BatchedConnection {
@@ -133,6 +139,10 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
    * behind them.
    */
   #longPolls = 0;
+  /** The number of calls in each unanswered pack, by its request id. The calls themselves are in `#inflight`. */
+  readonly #packs = new Map<number, number>();
+  /** Whether the store has said that the cluster takes packs. */
+  #takesPacks = false;
   /** When the pending ping should have reached the store; undefined if none is pending. */
   #pingedMs: number | undefined;
   #atPing = NO_TRAFFIC;
@@ -278,6 +288,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   #loseAll(error: RheaError): void {
     const lost = [...this.#inflight.values()];
     this.#inflight.clear();
+    this.#packs.clear();
+    this.#takesPacks = false;
     this.#longPolls = 0;
     const queued = this.#takeQueue();
     for (const operation of lost) this.#lose(operation, error, true);
@@ -331,12 +343,12 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
       if (operation === undefined || route === undefined) continue;
       if (operation.connection !== this || operation.requestId !== ids[next]) continue;
       const isUrgent = operation.priority === "urgent";
-      if (this.inflightCount >= maxInflight && !isUrgent) break;
+      if (this.inflightCount + count >= maxInflight && !isUrgent) break;
       const size = operation.bytes;
       const endsUrgent = wasUrgent && (!isUrgent || bytes + size > URGENT_MESSAGE_BYTES);
       wasUrgent = isUrgent;
       if (endsUrgent || (bytes > 0 && bytes + size > maxMessageBytes)) {
-        const isWritable = this.#send(stream, groups, count);
+        const isWritable = this.#send(stream, groups);
         groups = [];
         byRoute = new Map();
         group = undefined;
@@ -347,7 +359,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
       if (group?.route !== route) {
         group = byRoute.get(route);
         if (group === undefined) {
-          group = newGroup(route);
+          group = { route, operations: [], timeoutMs: 1 };
           byRoute.set(route, group);
           groups.push(group);
         }
@@ -355,14 +367,12 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
       // Time in the queue does not count: an attempt begins when it leaves.
       operation.checkAtMs = now + operation.attemptTimeoutMs / 2;
       const timeoutMs = Math.max(1, Math.ceil(operation.deadlineMs - now));
-      if (timeoutMs > group.message.timeoutMs) group.message.timeoutMs = timeoutMs;
-      group.message.operations.push(requestOf(operation, route));
+      if (timeoutMs > group.timeoutMs) group.timeoutMs = timeoutMs;
+      group.operations.push(operation);
       operation.state = "sent";
       operation.sentAtMs = now;
-      this.#inflight.set(operation.requestId, operation);
-      if (operation.isLongPoll) this.#longPolls++;
       bytes += size;
-      count++;
+      if (!operation.isLongPoll) count++;
     }
     if (next === queue.length) {
       this.#queue = [];
@@ -371,14 +381,43 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
       queue.splice(0, next);
       ids.splice(0, next);
     }
-    if (count > 0) this.#send(stream, groups, count);
+    if (groups.length > 0) this.#send(stream, groups);
   }
 
-  #send(stream: RpcStream<KvResponses, KvRequestsInit>, groups: readonly Group[], count: number): boolean {
+  #send(stream: RpcStream<KvResponses, KvRequestsInit>, groups: readonly Group[]): boolean {
     this.stats.messages++;
-    this.stats.operations += count;
-    this.#isFull = !stream.send({ regions: groups.map((group) => group.message) });
+    this.#isFull = !stream.send({ regions: groups.map((group) => this.#encode(group)) });
     return !this.#isFull;
+  }
+
+  /** Also registers the operations as in flight. */
+  #encode({ route, operations, timeoutMs }: Group): RegionOperationsInit {
+    this.stats.operations += operations.length;
+    const packs = this.#takesPacks ? intoPacks(operations) : operations.map((operation) => [operation]);
+    const requests = packs.map((calls) => {
+      const [first] = calls;
+      const request = first !== undefined && calls.length === 1 ? requestOf(first, route) : this.#pack(calls);
+      for (const call of calls) {
+        this.#inflight.set(call.requestId, call);
+        if (call.isLongPoll) this.#longPolls++;
+      }
+      return request;
+    });
+    return {
+      regionId: route.regionId,
+      confVer: route.confVer,
+      version: route.version,
+      timeoutMs,
+      operations: requests,
+    };
+  }
+
+  #pack(calls: readonly Operation[]): KvOperationInit {
+    const id = this.#nextId;
+    this.#nextId = idInPack(id, calls.length);
+    calls.forEach((call, at) => (call.requestId = idInPack(id, at)));
+    this.#packs.set(id, calls.length);
+    return encodePack(id, calls, this.#options.sessions, this.#options.clock);
   }
 
   #open(): RpcStream<KvResponses, KvRequestsInit> {
@@ -416,17 +455,25 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     this.#pingedMs = undefined;
     const { hello } = message;
     if (hello !== null && !this.#accept(hello)) return;
+    this.#takesPacks ||= message.featureLevel >= PACKS_LEVEL;
     for (const result of message.results) {
-      const operation = this.#inflight.get(result.id);
-      if (operation === undefined) continue; // abandoned
-      if (operation.isLongPoll) this.#longPolls--;
-      else this.averageLatencyMs += (this.lastReceivedMs - operation.sentAtMs - this.averageLatencyMs) / 8;
-      this.#inflight.delete(result.id);
-      operation.connection = undefined;
-      this.#options.onResult(operation, result, this);
+      const calls = this.#packs.get(result.id);
+      if (calls === undefined) this.#deliver(result.id, result);
+      else if (this.#packs.delete(result.id) && !result.unpacked)
+        divideResult(result, calls, (at, response) => this.#deliver(idInPack(result.id, at), response));
     }
     if (this.#queue.length > 0) this.#schedule();
     this.#options.batcher.recheck();
+  }
+
+  #deliver(id: number, result: KvResult): void {
+    const operation = this.#inflight.get(id);
+    if (operation === undefined) return; // abandoned
+    if (operation.isLongPoll) this.#longPolls--;
+    else this.averageLatencyMs += (this.lastReceivedMs - operation.sentAtMs - this.averageLatencyMs) / 8;
+    this.#inflight.delete(id);
+    operation.connection = undefined;
+    this.#options.onResult(operation, result, this);
   }
 
   #accept(hello: NonNullable<KvResponses["hello"]>): boolean {
@@ -464,14 +511,9 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   }
 }
 
-function newGroup(route: Route): Group {
-  return {
-    route,
-    message: { regionId: route.regionId, confVer: route.confVer, version: route.version, timeoutMs: 1, operations: [] },
-  };
-}
-
 function requestOf(operation: Operation, route: Route): KvOperationInit {
+  // A put that could have been packed is small, so encoding it cannot fail.
+  if (operation.command === undefined) operation.encode?.(operation);
   if (operation.command !== undefined) return { id: operation.requestId, command: operation.command };
   return { id: operation.requestId, read: operation.read ?? operation.readFor?.(operation, route) };
 }

@@ -197,4 +197,12 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     breaks: "a running transaction is reported as aborted, and then commits",
     test: ["store/src/transactions/transactions.test.ts", "still waits for a later key"],
   },
+  {
+    name: "packLeavesNoResults",
+    file: "store/src/region/apply/packed-puts.ts",
+    find: "sessions.recordPack(",
+    replace: "void (",
+    breaks: "the retry of a packed put is applied again",
+    test: ["sim/src/client/packs.test.ts", "look the same as single ones"],
+  },
 ];

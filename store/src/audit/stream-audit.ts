@@ -20,6 +20,11 @@ export class StreamAudit {
     this.#actor = auditActorOf(stream);
   }
 
+  /** Whether a put or get of this kind gets a line even if it is allowed. */
+  records({ read }: Operation): boolean {
+    return read === null || this.#log.includesReads === true;
+  }
+
   /**
    * Returns a sink for this operation alone, which records the response and passes it on. `sink` is copied by
    * spreading, so its methods must be own properties, not those of a class.

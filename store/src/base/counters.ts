@@ -9,6 +9,9 @@ export class EngineCounters {
   entriesApplied = 0;
   commandsApplied = 0;
   readsServed = 0;
+  /** Calls that arrived in packs, and those of them that were then handled one by one. */
+  packedCalls = 0;
+  unpackedCalls = 0;
   clientStreams = 0;
   electionsWon = 0;
   snapshotsApplied = 0;

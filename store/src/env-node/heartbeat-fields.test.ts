@@ -166,6 +166,7 @@ for (const kind of ["leveldb", "memory"] as const) {
         [{ kind: ReadKind.READ_CONTAINS_KEY, key: b("k1") }, 1, 10],
         [{ kind: ReadKind.READ_TTL, key: b("k1") }, 1, 10],
         [{ kind: ReadKind.READ_MULTI_GET, keys: [b("k1"), b("k2"), b("none")] }, 3, 20],
+        [{ kind: ReadKind.READ_GET_EACH, keys: [b("k1"), b("k2"), b("none")] }, 3, 20],
         [{ kind: ReadKind.READ_SCAN }, 3, 30],
         [{ kind: ReadKind.READ_REVERSE_SCAN, keysOnly: true, limit: 2 }, 2, 20],
         [{ kind: ReadKind.READ_LATEST_SEQUENCE, key: b("seq") }, 1, 3 + 8],

@@ -1,6 +1,6 @@
 /** Validates a region's write commands, applies backpressure, and batches them into raft proposals. */
 import { RheaError, toLatin1, type TimerHandle, type KeyRange } from "@rhea/common";
-import { CommandKind, TxnStepKind, type Command, type TxnStep } from "@rhea/proto";
+import { CommandKind, TxnStepKind, callsIn, isPackOfPuts, type Command, type TxnStep } from "@rhea/proto";
 import type { BatchTask, Batcher } from "./batcher.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
@@ -9,6 +9,7 @@ import { isRenewal, isSmallRenewal } from "./commands/renew.js";
 import { checkCommand, isKeyspaceCommand, levelOf, needsOwnEntry, needsSpace, passesFence } from "./commands/table.js";
 import { epochError, fencedError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
 import { checkIssuedAt } from "./duplicates.js";
+import { isMalformed, unpackPuts } from "./packs.js";
 import { prefetchForApply } from "./prefetch.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
@@ -84,6 +85,10 @@ export class ProposalQueue implements BatchTask {
    */
   submit(pending: PendingCommand, epoch: Epoch | undefined): void {
     const refusal = this.refusal(pending, epoch);
+    if (isPackOfPuts(pending.command) && (refusal ? !isMalformed(refusal) : this.#region.intentWaits.mayBlockWrites)) {
+      for (const put of unpackPuts(pending)) this.submit(put, epoch);
+      return;
+    }
     if (refusal !== undefined) {
       pending.sink.error(pending.id, refusal);
       return;
@@ -189,7 +194,7 @@ export class ProposalQueue implements BatchTask {
   #propose(pending: readonly PendingCommand[]): void {
     const region = this.#region;
     const { featureLevel } = region.context;
-    const batch = this.#batcher.beginRound(pending.length);
+    const batch = this.#batcher.beginRound(pending.reduce((sum, { command }) => sum + callsIn(command), 0));
     const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending, batch);
     this.#inFlight.add(context);
     context.procedures = region.context.procedures.calledBy(pending);

@@ -9,6 +9,7 @@ const RULES: Record<ReadKind, ReadRule> = {
   [ReadKind.READ_CONTAINS_KEY]: { rows: DATA, keys: "key" },
   [ReadKind.READ_TTL]: { rows: DATA, keys: "key" },
   [ReadKind.READ_MULTI_GET]: { rows: DATA, keys: "keys" },
+  [ReadKind.READ_GET_EACH]: { rows: DATA, keys: "keys" },
   [ReadKind.READ_SCAN]: { rows: DATA, keys: "range" },
   [ReadKind.READ_REVERSE_SCAN]: { rows: DATA, keys: "range" },
   [ReadKind.READ_CHANGES]: { rows: DATA, keys: "range" },

@@ -2,8 +2,8 @@
  * Serves a region's reads. Each batch shares one ReadIndex round, after which range and epoch are rechecked and the
  * state is read.
  */
-import { RheaError, toLatin1 } from "@rhea/common";
-import { ReadKind, SNAPSHOTS_LEVEL, type ReadResultInit } from "@rhea/proto";
+import { RheaError, prefixedLatin1, toLatin1 } from "@rhea/common";
+import { ReadKind, SNAPSHOTS_LEVEL, isPackOfGets, type ReadResultInit } from "@rhea/proto";
 import { readFence, readStoredRows } from "./standby/reads.js";
 import { readChanges } from "./watch/watch-read.js";
 import { ExpiryFilter } from "./expiry/expiry-filter.js";
@@ -15,6 +15,8 @@ import { decodeSequence } from "./commands/decision.js";
 import { epochError, fencedError, frozenError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
 import { readLock, requireLockInspection, watchLock } from "./lock-read.js";
+import { unpackGets } from "./packs.js";
+import { readPack } from "./read-pack.js";
 import { prefetchForRead } from "./prefetch.js";
 import type { PendingRead } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
@@ -58,7 +60,9 @@ export class ReadQueue implements BatchTask {
       return;
     }
     this.#pending = [];
-    const batch = this.#region.context.readBatcher.beginRound(all.length);
+    const batch = this.#region.context.readBatcher.beginRound(
+      all.reduce((sum, { read }) => sum + (isPackOfGets(read) ? read.keys.length : 1), 0),
+    );
     const startMs = this.#freshness.beginRound();
     const failBatch = (error: unknown): void => {
       batch.endRound();
@@ -94,6 +98,14 @@ function isStalledFollower(region: RegionView): boolean {
 
 function serve(region: RegionView, pending: PendingRead, isPrefetched = false): void {
   const { sink, read } = pending;
+  if (isPackOfGets(read)) {
+    servePack(
+      region,
+      pending,
+      read.keys.map((key) => prefixedLatin1(DATA, key)),
+    );
+    return;
+  }
   const isScan =
     read.kind === ReadKind.READ_SCAN ||
     read.kind === ReadKind.READ_REVERSE_SCAN ||
@@ -109,6 +121,33 @@ function serve(region: RegionView, pending: PendingRead, isPrefetched = false): 
   };
   if (sink.whenReady === undefined) void run();
   else sink.whenReady({ mayTakeLong, serve: run });
+}
+
+function servePack(region: RegionView, pack: PendingRead, engineKeys: readonly string[], isPrefetched = false): void {
+  const run = (): Promise<void> | undefined => {
+    const isLate = isOverdue(region, pack);
+    const loading = isPrefetched || isLate ? undefined : region.context.overlay.prefetch(engineKeys, "normal");
+    if (loading !== undefined) return loading.then(() => servePack(region, pack, engineKeys, true));
+    const result = isLate ? undefined : tryPack(region, pack, engineKeys);
+    if (result !== undefined) pack.sink.read(pack.id, withRoutingHints(region, pack, result));
+    else for (const get of unpackGets(pack)) serve(region, get);
+    return undefined;
+  };
+  if (pack.sink.whenReady === undefined) void run();
+  else pack.sink.whenReady({ mayTakeLong: false, serve: run });
+}
+
+/** Undefined if one of the gets may have to wait, or fails. */
+function tryPack(region: RegionView, pack: PendingRead, engineKeys: readonly string[]): ReadResultInit | undefined {
+  if (region.exclusive !== undefined || region.isFenced || !region.intents.isEmpty || !region.intentWaits.isEmpty)
+    return undefined;
+  try {
+    requireReadable(region, pack);
+    return readPack(region, pack, engineKeys);
+  } catch {
+    // The gets that it concerns meet the error again, and report it.
+    return undefined;
+  }
 }
 
 function isOverdue({ context }: RegionView, { deadlineMs = Infinity }: PendingRead): boolean {
@@ -195,13 +234,7 @@ function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): vo
   sink.error(id, response);
 }
 
-/** Undefined: the read waits for a lock, a change or an intent. */
-function executeRead(
-  region: RegionView,
-  pending: PendingRead,
-  expiryFilter: ExpiryFilter,
-): ReadResultInit | Promise<ReadResultInit> | undefined {
-  const { id, read, epoch, sink } = pending;
+function requireReadable(region: RegionView, { read, epoch }: PendingRead): void {
   if (region.state !== "live" || region.hasLeft) throw notServedError(region);
   if (region.fault !== undefined) throw notLeaderError(region);
   if (region.isFrozen) throw frozenError(region);
@@ -214,6 +247,16 @@ function executeRead(
   if (epoch !== undefined && epoch.version !== region.descriptor.epoch.version) {
     throw epochError(region, epoch, [toLatin1(read.key)]);
   }
+}
+
+/** Undefined: the read waits for a lock, a change or an intent. */
+function executeRead(
+  region: RegionView,
+  pending: PendingRead,
+  expiryFilter: ExpiryFilter,
+): ReadResultInit | Promise<ReadResultInit> | undefined {
+  const { id, read, sink } = pending;
+  requireReadable(region, pending);
   if (read.kind === ReadKind.READ_FENCE) return readFence(region);
   if (read.kind === ReadKind.READ_ROWS) return readStoredRows(region, read);
   if (region.isFenced) throw fencedError();
@@ -258,6 +301,7 @@ function executeRead(
       return scan(region, read, sink, expiryFilter);
     case ReadKind.READ_CHANGES:
       return readChanges(region, pending);
+    case ReadKind.READ_GET_EACH:
     case ReadKind.READ_SNAPSHOT:
     case ReadKind.READ_NONE:
       break;

@@ -17,6 +17,8 @@ export interface ReplySink {
   readonly read: (id: number, result: ReadResultInit) => void;
   /** If the command may still take effect, the error must have `maybeApplied`. Otherwise it counts as rejected. */
   readonly error: (id: number, error: RheaError) => void;
+  /** Takes the place of the response to a pack: each of its `calls` gets its own. */
+  unpack?(id: number, calls: number): void;
   /** Charges the operation for the value bytes that it read. Called before the response. */
   onValuesRead?(bytes: number): void;
   /** Charges the operation for time that its size does not show. Called before the response. */

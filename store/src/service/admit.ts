@@ -6,7 +6,15 @@ import {
   LIMITS,
   PROTOCOL_VERSION,
   TooManyFields,
+  PACK_LIMITS,
   decodeCommand,
+  getsOf,
+  idInPack,
+  isPackOfGets,
+  isPackOfPuts,
+  putsOf,
+  toBytes,
+  type KvOperation,
   type ClientHello,
   type Read,
   type StoreHelloInit,
@@ -14,6 +22,7 @@ import {
 import type { StoreEngineOptions, Permissions } from "../base/api.js";
 import { clusterMismatch } from "../base/protocol.js";
 import { ruleOf } from "../region/commands/table.js";
+import { isWellFormedPack } from "../region/packs.js";
 import { mayRead, mayWrite } from "./grants.js";
 
 /**
@@ -58,6 +67,11 @@ export function refusalOfRead(
   caller: Caller | undefined,
   options: StoreEngineOptions,
 ): RheaError | undefined {
+  if (isPackOfGets(read) && !fitsPack(read))
+    return new RheaError(
+      "INVALID_ARGUMENT",
+      `a pack has ${read.keys.length} gets; 1 to ${PACK_LIMITS.calls} are allowed`,
+    );
   const permissions = permissionsOf(caller, options);
   if (permissions === undefined || permissions instanceof RheaError) return permissions;
   return mayRead(permissions, read) ? undefined : denied(caller, "has no grant to read all of these keys");
@@ -91,6 +105,25 @@ export function admitCommand(
   if (command.kind === CommandKind.CMD_CLAIM && (command.value !== null || bytes.length > BARE_CLAIM_BYTES))
     return new RheaError("INVALID_ARGUMENT", `a claim has ${bytes.length} bytes: send its idempotency key alone`);
   return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
+}
+
+const fitsPack = ({ keys }: Read): boolean => keys.length > 0 && keys.length <= PACK_LIMITS.calls;
+
+/** The calls of a well-formed pack, as their client would have sent them alone. Undefined for anything else. */
+export function callsOf({ id, read, command }: KvOperation): KvOperation[] | undefined {
+  if (read !== null) {
+    if (!isPackOfGets(read) || !fitsPack(read)) return undefined;
+    return getsOf(read).map((get, at) => ({ id: idInPack(id, at), read: get, command }));
+  }
+  let pack: Command;
+  try {
+    pack = decodeCommand(command);
+  } catch {
+    // `admitCommand` reports it.
+    return undefined;
+  }
+  if (!isPackOfPuts(pack) || !isWellFormedPack(pack)) return undefined;
+  return putsOf(pack).map((put, at) => ({ id: idInPack(id, at), read, command: toBytes(Command, put) }));
 }
 
 const nameOf = ({ kind }: Command): string =>

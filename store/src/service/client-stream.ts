@@ -11,7 +11,7 @@ import { Queue, type MemoryBudget } from "@rhea/common/admission";
 import { LIMITS, requestParts, type KvResponsesInit, type Read, type RequestPart } from "@rhea/proto";
 import { StreamAudit } from "../audit/stream-audit.js";
 import { afterEachResponse, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
-import { handleHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
+import { callsOf, handleHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
 import { ResponseQueue } from "./response-queue.js";
 import { ParkedReads } from "./parked-reads.js";
 import { StreamDispatcher, type CountingSink, type Message, type Store } from "./stream-dispatcher.js";
@@ -65,7 +65,7 @@ export class ClientStream {
     this.#store = store;
     this.#user = store.users.of(stream.caller);
     this.#audit = env.audit && new StreamAudit(env.audit, stream);
-    this.#responses = new ResponseQueue(stream, this.#user, store.replies, store.engine.counters, env.scheduler);
+    this.#responses = new ResponseQueue(stream, this.#user, store.replies, store.engine, env.scheduler);
     this.#parked = new ParkedReads(
       { read: (id, result) => this.#responses.read(id, result), resume: (id, read) => this.#resume(id, read) },
       this.#user.parked,
@@ -203,7 +203,6 @@ export class ClientStream {
   }
 
   #take(part: RequestPart, message: Message): void {
-    const { sink } = message;
     switch (part.kind) {
       case "hello": {
         // A repeated hello is a keepalive, and any queued response serves as its reply.
@@ -215,18 +214,37 @@ export class ClientStream {
         else this.#refuse(undefined);
         return;
       }
-      case "operation": {
-        sink.count(1);
-        const audited = this.#audit?.observe(part.operation, sink);
-        const refusal = this.#dispatcher.submit(part, audited === undefined ? message : { ...message, sink: audited });
-        if (refusal !== undefined) (audited ?? sink).error(part.operation.id, refusal);
+      case "operation":
+        this.#start(part, message);
         return;
-      }
       case "too long":
         this.#responses.error(part.id, tooManyKeys(LIMITS.readKeys));
         return;
       case "nothing":
     }
+  }
+
+  /** A pack is unpacked if its calls need audit lines or differ in their grants. */
+  #start(part: RequestPart & { kind: "operation" }, message: Message): void {
+    const { sink } = message;
+    const { operation } = part;
+    sink.count(1);
+    if (this.#audit?.records(operation) === true && this.#startEach(part, message)) return;
+    const audited = this.#audit?.observe(operation, sink);
+    const refusal = this.#dispatcher.submit(part, audited === undefined ? message : { ...message, sink: audited });
+    if (refusal === undefined || (refusal.code === "PERMISSION_DENIED" && this.#startEach(part, message))) return;
+    (audited ?? sink).error(operation.id, refusal);
+  }
+
+  /** Returns false unless the operation is a pack. */
+  #startEach(part: RequestPart & { kind: "operation" }, message: Message): boolean {
+    const calls = callsOf(part.operation);
+    if (calls === undefined) return false;
+    this.#store.engine.counters.packedCalls += calls.length;
+    this.#responses.unpack(part.operation.id, calls.length);
+    for (const operation of calls) this.#start({ ...part, operation }, message);
+    message.sink.count(-1);
+    return true;
   }
 
   /** The caller's grants may have changed while its read was parked. */
@@ -256,7 +274,12 @@ export class ClientStream {
       count(-1);
       return parked;
     };
-    const sink: CountingSink = { command, read, error, count, onValuesRead, onSlowWork, whenReady, park };
+    const unpack: CountingSink["unpack"] = (id, calls) => {
+      this.#responses.unpack(id, calls);
+      this.#limits.window.onUnpacked(id, calls);
+      count(calls - 1);
+    };
+    const sink: CountingSink = { command, read, error, unpack, count, onValuesRead, onSlowWork, whenReady, park };
     return sink;
   }
 

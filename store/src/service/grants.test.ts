@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind, Read, ReadKind, type CommandInit, type ReadInit } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  Read,
+  ReadKind,
+  isPackOfPuts,
+  putsOf,
+  type CommandInit,
+  type ReadInit,
+} from "@rhea/proto";
 import fc from "fast-check";
 import { compileProcedures } from "../procedures/compile.js";
 import { decide } from "../region/commands/table.js";
@@ -26,7 +35,8 @@ describe("grants", () => {
       fc.property(grants, commands, (given, asked) => {
         if (!mayWrite(permissionsOf(given), asked)) return;
         const viewed: string[] = [];
-        const { changes } = decide((each) => void viewed.push(each), asked, moment);
+        const calls = isPackOfPuts(asked) ? putsOf(asked) : [asked];
+        const changes = calls.flatMap((call) => decide((each) => void viewed.push(each), call, moment).changes);
         for (const touched of [...viewed, ...changes.map((change) => change.key)])
           assert.ok(given.some(({ prefix, access }) => access === "write" && touched.startsWith(prefix, 1)));
       }),

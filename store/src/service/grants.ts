@@ -51,6 +51,7 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
     case ReadKind.READ_LATEST_SEQUENCE:
       return hasKey(readable, read.key);
     case ReadKind.READ_RESERVED_KEYS:
+    case ReadKind.READ_GET_EACH:
     case ReadKind.READ_MULTI_GET:
       return read.keys.every((key) => hasKey(readable, key));
     case ReadKind.READ_SCAN:

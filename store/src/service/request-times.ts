@@ -33,9 +33,15 @@ export class RequestTimes implements Flushable {
     return made;
   }
 
+  /** The same for a pack, whose response counts for each of its calls. */
+  timedPack(times: Durations | undefined, sinceMs: number, sink: StreamSink, calls: number): ReplySink {
+    return times === undefined ? sink : Object.assign(new TimedSink(this, times, sinceMs, sink), { calls });
+  }
+
   /** Counts a response. */
   note(sink: TimedSink): void {
-    if (sink.responses++ === 0 && this.#answered.push(sink) === 1) this.#replies.schedule(this);
+    if (sink.responses === 0 && this.#answered.push(sink) === 1) this.#replies.schedule(this);
+    sink.responses += sink.calls;
   }
 
   flush(): void {
@@ -54,6 +60,8 @@ class TimedSink implements StreamSink {
   readonly sink: StreamSink;
   /** Not recorded yet. */
   responses = 0;
+  /** The calls that a response answers. */
+  calls = 1;
 
   constructor(owner: RequestTimes, times: Durations, sinceMs: number, sink: StreamSink) {
     this.#owner = owner;
@@ -82,6 +90,11 @@ class TimedSink implements StreamSink {
     const parked = this.sink.park(id, bytes, onGone);
     this.#owner.note(this);
     return parked;
+  }
+
+  unpack(id: number, calls: number): void {
+    this.calls = 1;
+    this.sink.unpack(id, calls);
   }
 
   onValuesRead(bytes: number): void {

@@ -27,7 +27,7 @@ describe("the answers for a client that takes none", () => {
       },
     };
     const user = new Users(engine.admission).of();
-    const responses = new ResponseQueue(wire, user, new FlushQueue(env.scheduler), engine.counters, env.scheduler);
+    const responses = new ResponseQueue(wire, user, new FlushQueue(env.scheduler), engine, env.scheduler);
     for (let id = 0; id < 10_000; id++) responses.error(id, error);
     await env.time.settle();
     assert.deepEqual([codes.length, new Set(codes)], [10_000, new Set(["EPOCH_NOT_MATCH"])]);
@@ -53,7 +53,7 @@ describe("the answers for a client that takes none", () => {
       };
       const wire = { remote: "mallory", queuedBytes: 0, listen: idle, close: idle, send };
       const user = new Users(engine.admission).of();
-      const responses = new ResponseQueue(wire, user, new FlushQueue(env.scheduler), engine.counters, env.scheduler);
+      const responses = new ResponseQueue(wire, user, new FlushQueue(env.scheduler), engine, env.scheduler);
       for (let id = 0; id < 100; id++) responses.read(id, read);
       await env.time.settle();
       assert.ok(wire.queuedBytes < 66 << 20 && largest < 2 << 20, `${wire.queuedBytes} bytes, ${largest} in one`);

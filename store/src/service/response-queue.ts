@@ -39,12 +39,17 @@ function bytesIn(part: unknown): number {
   return bytes;
 }
 
+interface Engine {
+  readonly counters: EngineCounters;
+  readonly featureLevel: number;
+}
+
 export class ResponseQueue implements Flushable {
   readonly #stream: RpcStream<unknown, KvResponsesInit>;
   /** Shared by the user's streams. */
   readonly #budget: MemoryBudget;
   readonly #replies: FlushQueue;
-  readonly #counters: EngineCounters;
+  readonly #engine: Engine;
   readonly #scheduler: Scheduler;
   #results: KvResultInit[] = [];
   #resultBytes = 0;
@@ -57,14 +62,14 @@ export class ResponseQueue implements Flushable {
     stream: RpcStream<unknown, KvResponsesInit>,
     user: User,
     replies: FlushQueue,
-    counters: EngineCounters,
+    engine: Engine,
     scheduler: Scheduler,
   ) {
     this.#scheduler = scheduler;
     this.#stream = stream;
     this.#budget = user.tenant.budgets.responses;
     this.#replies = replies;
-    this.#counters = counters;
+    this.#engine = engine;
   }
 
   /** Includes the stream's own buffer, which stays in memory even after the client has half-closed. */
@@ -85,12 +90,17 @@ export class ResponseQueue implements Flushable {
   }
 
   read(id: number, result: ReadResultInit): void {
-    this.#counters.readsServed++;
+    this.#engine.counters.readsServed += result.valueSizes?.length ?? 1;
     this.#push({ id, read: result }, bytesIn(result));
   }
 
+  unpack(id: number, calls: number): void {
+    this.#engine.counters.unpackedCalls += calls;
+    this.#push({ id, unpacked: true }, 0);
+  }
+
   error(id: number, error: RheaError): void {
-    this.#counters.countError(error.code);
+    this.#engine.counters.countError(error.code);
     const wire = errorToWire(error);
     let bytes = 0;
     for (const { startKey, endKey, peers } of error.details.currentRegions ?? [])
@@ -106,7 +116,7 @@ export class ResponseQueue implements Flushable {
     if (results.length === 0) return;
     this.#results = [];
     this.#resultBytes = 0;
-    this.send({ results });
+    this.send({ results, featureLevel: this.#engine.featureLevel });
   }
 
   send(message: KvResponsesInit): void {

@@ -20,6 +20,7 @@ export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "re
   readonly isClosing: boolean;
   readonly restoreGate: { readonly isClosed: boolean; readonly awaitsCheck: boolean };
   readonly isFenced: boolean;
+  readonly featureLevel: number;
   /** `errorFor`: what to answer for a region that was merged away, if this store knows its successors. */
   readonly merges: { errorFor(regionId: number): RheaError | undefined };
   /** The region itself; undefined if it has no peer here. */

@@ -2,9 +2,18 @@
  * Checks each operation of a client stream against its deadline, its caller's grants and its user's load, and hands it
  * to its region or to the store. It never waits: `ClientStream` decides when an operation starts.
  */
-import { RheaError, asBuffer, type RpcStream } from "@rhea/common";
+import { RheaError, asBuffer, type Durations, type RpcStream } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
-import { CommandKind, NOT_CHECKED, type Read, type RequestPart } from "@rhea/proto";
+import {
+  CommandKind,
+  NOT_CHECKED,
+  ReadKind,
+  callsIn,
+  isPackOfGets,
+  isPackOfPuts,
+  type Read,
+  type RequestPart,
+} from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { FlushQueue } from "../base/flush-queue.js";
 import { isRenewal } from "../region/commands/renew.js";
@@ -30,11 +39,11 @@ export interface Store {
 }
 
 /**
- * Where the operations of a message are answered. `count` learns of each that begins (1) and ends (-1). The sink must
- * be a plain object, because `admitCopy` and the audit copy it with a spread.
+ * Where the operations of a message are answered. `count` learns of those that begin (positive) and end (negative). The
+ * sink must be a plain object, because `admitCopy` and the audit copy it with a spread.
  */
 export interface CountingSink extends Required<ReplySink> {
-  count(change: 1 | -1): void;
+  count(change: number): void;
 }
 
 /** The message that is being taken. It counts as an operation of its sink. */
@@ -87,7 +96,9 @@ export class StreamDispatcher {
         this.#limits.rejection(length, lateSinceMs, false);
       if (refusal !== undefined) return refusal;
       memory.reserve(KEY_BYTES * read.keys.length);
-      const timed = this.#times.timed(readTimes.get(timedKindOf(read)), arrivedMs, sink);
+      const timed = isPackOfGets(read)
+        ? this.#timedPack(readTimes.get(ReadKind.READ_GET), message, read.keys.length)
+        : this.#times.timed(readTimes.get(timedKindOf(read)), arrivedMs, sink);
       region.reads.submit({ id, sink: timed, read, epoch, deadlineMs, user: user.id });
       return undefined;
     }
@@ -100,11 +111,18 @@ export class StreamDispatcher {
     user.tenant.charge(COST_MS.command + command.entries.length * COST_MS.key + bytes.length * COST_MS.byteWritten);
     const counted = admitCopy(region, command, user, sink);
     if (counted instanceof RheaError) return counted;
-    const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
+    const timed = isPackOfPuts(command)
+      ? this.#timedPack(writeTimes.get(CommandKind.CMD_PUT), message, callsIn(command))
+      : this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
     const pending = { id, sink: timed, command, bytes: asBuffer(bytes), user: user.id };
-    window.onWrite(id, (queued.usedBytes + length) / bytes.length);
+    window.onWrite(id, (callsIn(command) * (queued.usedBytes + length)) / bytes.length, callsIn(command));
     this.#writer.submit(region, pending, epoch);
     return undefined;
+  }
+
+  #timedPack(times: Durations | undefined, { arrivedMs, sink }: Message, calls: number): ReplySink {
+    this.#store.engine.counters.packedCalls += calls;
+    return this.#times.timedPack(times, arrivedMs, sink, calls);
   }
 
   #submitToStore(id: number, read: Read, message: Message, lateSinceMs: number | undefined): RheaError | undefined {

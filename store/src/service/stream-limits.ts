@@ -67,8 +67,8 @@ export class StreamLimits {
     return this.#open < STREAM_OPEN;
   }
 
-  /** Counts an operation that begins (1) or ends (-1). */
-  readonly count = (change: 1 | -1): void => {
+  /** Counts operations that begin (positive) or end (negative). */
+  readonly count = (change: number): void => {
     this.#open += change;
     this.user.open.reserve(change * OPERATION_BYTES);
   };

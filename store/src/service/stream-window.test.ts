@@ -25,6 +25,16 @@ describe("a native stream's write window", () => {
     assert.deepEqual(sizes, [32, 64, 1_000, 10_000]);
   });
 
+  it("counts the calls of a pack, and waits for each once it is unpacked", () => {
+    const { window, answer } = open();
+    window.onWrite(0, 0, 32);
+    window.onUnpacked(0, 32);
+    answer(Array.from({ length: 31 }, (_, at) => 1 + at));
+    assert.ok(window.isFull);
+    answer([32]);
+    assert.ok(!window.isFull);
+  });
+
   it("grows on a slow network, but not after one slow batch", async () => {
     const { time, fill, answer } = open();
     const sizes = [];

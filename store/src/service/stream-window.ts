@@ -7,6 +7,7 @@
  */
 import type { Environment, TimerHandle } from "@rhea/common";
 import { WriteWindow, type Tenant } from "@rhea/common/admission";
+import { idInPack } from "@rhea/proto";
 
 /**
  * So that an unavailable region does not block the stream. If it were shorter, batches would pile up whenever the store
@@ -19,8 +20,9 @@ export class StreamWindow {
   readonly #env: Pick<Environment, "clock" | "scheduler">;
   readonly #onOpen: () => void;
   readonly #window = new WriteWindow();
-  /** The ids of the batch's unanswered writes. */
-  #writes = new Set<number>();
+  /** The calls in each of the batch's unanswered writes, by id, and their sum. */
+  #writes = new Map<number, number>();
+  #calls = 0;
   #filledAtMs = 0;
   /** Runs while the window is full. */
   #timer: TimerHandle | undefined;
@@ -39,15 +41,22 @@ export class StreamWindow {
     return this.#timer !== undefined;
   }
 
-  /** `queued`: an estimate of the writes that wait behind this one. */
-  onWrite(id: number, queued: number): void {
+  /** `queued`: an estimate of the writes that wait behind this one. `calls`: more than 1 for a pack. */
+  onWrite(id: number, queued: number, calls = 1): void {
     const { hasNeighbours, weight } = this.#tenant;
-    if (!hasNeighbours || this.#writes.add(id).size < this.#window.size(queued, weight)) return;
+    if (!hasNeighbours) return;
+    this.#writes.set(id, calls);
+    if ((this.#calls += calls) < this.#window.size(queued, weight)) return;
     this.#filledAtMs = this.#env.clock.monotonicMs();
     this.#timer ??= this.#env.scheduler.setTimer(MAX_WAIT_MS, this.#open);
   }
 
+  onUnpacked(id: number, calls: number): void {
+    if (this.#writes.delete(id)) for (let at = 0; at < calls; at++) this.#writes.set(idInPack(id, at), 1);
+  }
+
   onAnswered(id: number): void {
+    this.#calls -= this.#writes.get(id) ?? 0;
     if (this.#writes.delete(id) && this.#writes.size === 0 && this.isFull) this.#open();
   }
 
@@ -55,7 +64,8 @@ export class StreamWindow {
     this.#window.onApplied(this.#filledAtMs, this.#env.clock.monotonicMs());
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#writes = new Set();
+    this.#writes = new Map();
+    this.#calls = 0;
     this.#onOpen();
   };
 }

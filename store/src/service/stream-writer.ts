@@ -5,12 +5,14 @@
  * region checks leadership and epoch only when it starts.
  */
 import { RheaError, TokenBucket } from "@rhea/common";
+import { callsIn, isPackOfPuts } from "@rhea/proto";
 import type { Epoch } from "../format/descriptor.js";
 import { needsSpace } from "../region/commands/table.js";
+import { isWellFormedPack, unpackPuts } from "../region/packs.js";
 import type { Region } from "../region/region.js";
 import type { PendingCommand } from "../region/reply-sink.js";
 import type { ServedEngine } from "./served-engine.js";
-import { ALLOWANCE } from "./write-throttle.js";
+import { ALLOWANCE, SMALL_BYTES } from "./write-throttle.js";
 
 const THROTTLED = new RheaError(
   "SERVER_BUSY",
@@ -29,9 +31,15 @@ export class StreamWriter {
   /** Commands that need no space are never delayed, because deletes are the way out of an oversized region. */
   submit(region: Region, pending: PendingCommand, epoch: Epoch): void {
     const { writeThrottle } = this.#engine;
+    const { command } = pending;
     const bytes = pending.bytes.length;
-    if (!needsSpace(pending.command) || writeThrottle.admits(region, bytes, this.#allowance)) {
+    const isSmall = bytes < SMALL_BYTES * callsIn(command);
+    if (isSmall || !needsSpace(command) || writeThrottle.admits(region, bytes, this.#allowance)) {
       this.#start(region, pending, epoch);
+      return;
+    }
+    if (isPackOfPuts(command) && isWellFormedPack(command)) {
+      for (const put of unpackPuts(pending)) this.submit(region, put, epoch);
       return;
     }
     const resume = (isOverdue: boolean): void =>

@@ -10,7 +10,7 @@ const POLL_MS = 10;
 /** After 450 ms without a response, a client would suspect the leader, and later send the write a second time. */
 const MAX_DELAY_MS = 350;
 /** A shorter command is never delayed. Even the store's peak rate of them adds little data. */
-const SMALL_BYTES = 512;
+export const SMALL_BYTES = 512;
 /** What each writer may send without delay: 64 KiB a second, also in one burst. In all buckets, a token is a byte. */
 export const ALLOWANCE = { burst: 64 << 10, msPerToken: 1_000 / (64 << 10) } as const;
 /** It saves up no burst for when throttling starts. */

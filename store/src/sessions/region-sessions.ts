@@ -51,7 +51,10 @@ const NO_KEYS = { bytes: 0, idleSince: Infinity } as const;
 
 const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isMerged: false });
 
-export type ReadonlySessions = Omit<RegionSessions, "record" | "expire" | "absorb" | "load" | "takeDirty">;
+export type ReadonlySessions = Omit<
+  RegionSessions,
+  "record" | "recordPack" | "expire" | "absorb" | "load" | "takeDirty"
+>;
 
 export class RegionSessions {
   /** The only table of a range that no merge has touched; else undefined. */
@@ -136,6 +139,28 @@ export class RegionSessions {
       return table.record(command, stored, origin, timestamp);
     });
     return !cached.includes(false);
+  }
+
+  /** Whether none of a pack's puts has been applied. False if they may lie in different tables. */
+  isNewPack({ clientId, seq, lowestOutstanding, issuedAt, entries }: Command, user: number): boolean {
+    const table = this.#plain;
+    return (
+      table !== undefined &&
+      entries.every(
+        (_, at) => table.lookup({ clientId, seq: seq + at, lowestOutstanding, issuedAt }, user).kind === "new",
+      )
+    );
+  }
+
+  /** Records each put of a pack that {@link RegionSessions.isNewPack} has accepted. */
+  recordPack(
+    { clientId, seq, lowestOutstanding, issuedAt, entries }: Command,
+    resultOf: (at: number) => Uint8Array,
+    origin: Origin,
+    timestamp: number,
+  ): void {
+    for (let at = 0; at < entries.length; at++)
+      this.#plain?.record({ clientId, seq: seq + at, lowestOutstanding, issuedAt }, resultOf(at), origin, timestamp);
   }
 
   /**

@@ -321,6 +321,12 @@ export const STORE_METRICS = [
     ({ engine }) => engine.counters.commandsApplied,
   ),
   counter("reads_total", "Reads answered to clients", ({ engine }) => engine.counters.readsServed),
+  counter("packed_calls_total", "Puts and gets that arrived in packs", ({ engine }) => engine.counters.packedCalls),
+  counter(
+    "unpacked_calls_total",
+    "Calls of packs that were then handled one by one",
+    ({ engine }) => engine.counters.unpackedCalls,
+  ),
   counter(
     "engine_batches_total",
     "Batches written to the key-value engine",

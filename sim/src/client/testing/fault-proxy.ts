@@ -4,6 +4,8 @@ import {
   Command,
   KvMethods,
   PdMethods,
+  idInPack,
+  isPackOfPuts,
   type ErrorInit,
   type KvOperation,
   type KvRequests,
@@ -47,6 +49,8 @@ export class FaultProxy {
   intercept: (seen: SeenOperation) => Delivery = () => "serve";
   /** May change what the client is told of routes, or throw. */
   editRoutes: (routes: Routes, storeId: number) => Routes = (routes) => routes;
+  /** Unless set, the client does not learn the feature level, so that each of its calls is an operation here. */
+  allowsPacks = false;
   /** How long stores take to accept a stream, and to answer an operation. */
   connectMs = 0;
   responseDelayMs = 0;
@@ -121,15 +125,19 @@ export class FaultProxy {
     store: RpcStream<KvResponses, KvRequestsInit>,
   ): void {
     const unanswered = new Set<number>();
-    const respond = (results: KvResultInit[]): void => {
-      if (results.length > 0) this.#time.plan(this.responseDelayMs, () => client.send({ results }));
+    const respond = (results: KvResultInit[], featureLevel = 0): void => {
+      if (results.length > 0) this.#time.plan(this.responseDelayMs, () => client.send({ results, featureLevel }));
     };
     const passes = (regionId: number, operation: KvOperation): boolean => {
       const command = operation.command.length > 0 ? Command.decode(operation.command) : undefined;
       const seen = { storeId, regionId, command, operation };
       this.seen.push(seen);
       const delivery = this.intercept(seen);
-      if (delivery === "apply-and-drop") unanswered.add(operation.id);
+      if (delivery === "apply-and-drop") {
+        unanswered.add(operation.id);
+        if (command && isPackOfPuts(command))
+          for (const at of command.entries.keys()) unanswered.add(idInPack(operation.id, at));
+      }
       if (typeof delivery === "object") respond([{ id: operation.id, error: delivery }]);
       return delivery === "serve" || delivery === "apply-and-drop";
     };
@@ -153,11 +161,14 @@ export class FaultProxy {
       onClose: (error) => store.close(error),
     });
     store.listen({
-      onMessage: ({ hello, results }) => {
+      onMessage: ({ hello, results, featureLevel }) => {
         if (this.hung.has(storeId)) return;
         const pass = (): void => {
           if (hello !== null) client.send({ hello });
-          respond(results.filter(({ id }) => !unanswered.has(id)));
+          respond(
+            results.filter(({ id }) => !unanswered.has(id)),
+            this.allowsPacks ? featureLevel : 0,
+          );
         };
         const distanceMs = this.distanceMs.get(storeId);
         if (distanceMs === undefined) pass();

@@ -45,7 +45,7 @@ export async function makeSimulation(
   splitKeys: readonly string[] = [],
   options: Partial<ConnectOptions> = {},
   count = 3,
-  setting: Partial<Pick<Stores, "limits" | "featureLevel" | "proceduresOf">> = {},
+  setting: Partial<Pick<Stores, "limits" | "audit" | "featureLevel" | "proceduresOf">> = {},
 ) {
   const time = new VirtualTime();
   const network = new TestNet(time, 0);

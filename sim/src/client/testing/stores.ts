@@ -3,7 +3,7 @@
  * mostly none.
  */
 import assert from "node:assert/strict";
-import { fromLatin1, silentLogger, sleep, toLatin1, type Disk, type Net } from "@rhea/common";
+import { fromLatin1, silentLogger, sleep, toLatin1, type AuditLog, type Disk, type Net } from "@rhea/common";
 import { CommandKind, FEATURE_LEVEL, TxnStepKind, type RegionRouteInit } from "@rhea/proto";
 import {
   descriptorToProto,
@@ -31,6 +31,7 @@ export class Stores {
   /** Of each store that starts. */
   limits: StoreEngineOptions["limits"] = {};
   featureLevel = FEATURE_LEVEL;
+  audit: AuditLog | undefined;
   /** Gives each store that starts its procedures. */
   proceduresOf = (_storeId: number): readonly Procedure[] => [];
   /** The engine snapshots that are open on all stores. */
@@ -205,7 +206,7 @@ export class Stores {
     const { clock, scheduler } = this.#time;
     const [disk, rng, net] = [this.makeDisk(), createRandom(storeId), this.#net.of(engineAddressOf(storeId))];
     const engine = await openStoreEngine({
-      env: { clock, scheduler, rng, disk, net: this.#delayingResolves(net), logger: silentLogger },
+      env: { clock, scheduler, rng, disk, net: this.#delayingResolves(net), logger: silentLogger, audit: this.audit },
       clusterId: 1,
       storeId,
       incarnation: 1,

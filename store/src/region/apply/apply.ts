@@ -7,7 +7,7 @@
  * epoch is checked again here. The local clock decides only when apply yields.
  */
 import { LONG_STEP_BYTES, RheaError } from "@rhea/common";
-import { CommandKind, type Command } from "@rhea/proto";
+import { CommandKind, callsIn, isPackOfPuts, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { SLICE_MS, nextTurn } from "../../base/time-slices.js";
 import { touchedKeys } from "../commands/command-range.js";
@@ -68,7 +68,7 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
     return finish({ respond: () => proposed?.fail(frozenError(region)) });
   if (region.isFenced && !entryCommands.every(({ command }) => passesFence(command)))
     return finish({ respond: () => proposed?.fail(fencedError()) });
-  region.context.onApplied(entryCommands.length);
+  region.context.onApplied(entryCommands.reduce((sum, { command }) => sum + callsIn(command), 0));
   const isCurrent = epoch.version === region.descriptor.epoch.version;
   if (first !== undefined && isKeyspaceCommand(first.command) && isCurrent)
     return region.context.keyspaces.apply(region, entry, entryCommands);
@@ -87,5 +87,6 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
 }
 
 function takesLong({ data }: CommittedEntry, command: Command): boolean {
+  if (isPackOfPuts(command)) return false;
   return command.entries.length > ENTRY_KEYS || data.length > LONG_STEP_BYTES || checksRanges(command);
 }

@@ -1,6 +1,13 @@
 /** Applies the commands that read and write keys, whose semantics are in `commands/`, and deduplicates them. */
 import { RheaError, yieldBeforeLongStep, toLatin1 } from "@rhea/common";
-import { CommandKind, SNAPSHOTS_LEVEL, TTL_LEVEL, type Command, type CommandResultInit } from "@rhea/proto";
+import {
+  CommandKind,
+  SNAPSHOTS_LEVEL,
+  TTL_LEVEL,
+  isPackOfPuts,
+  type Command,
+  type CommandResultInit,
+} from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied, encodeResult } from "../../format/command-result.js";
 import { encodeEnvelope } from "../../format/value-envelope.js";
@@ -19,6 +26,7 @@ import { deferOrReject } from "../transactions/apply-guards.js";
 import { checksRanges } from "../transactions/range-checks.js";
 import { scanRanges } from "../transactions/scan-ranges.js";
 import { NO_CHANGE, type Outcome, type StateChange } from "./outcome.js";
+import { applyPack, unpacked } from "./packed-puts.js";
 import type { EntryCommand } from "./read-entry.js";
 import { deletion, writeRevision, type Row } from "./write-revision.js";
 
@@ -121,8 +129,7 @@ function applyUserCommands(
   const proposed = entry.context instanceof ProposedEntry ? entry.context : undefined;
   let busy: RheaError | undefined;
   const repeated = { bytes: 0 };
-  let position = 0;
-  for (const entryCommand of entryCommands) {
+  const apply = (entryCommand: EntryCommand, position: number): void => {
     const { command, pending, outOfRangeKey } = entryCommand;
     if (outOfRangeKey !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(outOfRangeKey)));
     else if (deferOrReject(region, entry, command, pending)) pending?.sink.onValuesRead?.(view.bytesFor(command));
@@ -130,6 +137,12 @@ function applyUserCommands(
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
     else if (respondFromSession(region, entryCommand, repeated)) pending?.sink.onValuesRead?.(view.bytesFor(command));
     else applyUserCommand(region, state, entryCommand, view);
+  };
+  let position = 0;
+  for (const entryCommand of entryCommands) {
+    if (!isPackOfPuts(entryCommand.command)) apply(entryCommand, position);
+    else if (!applyPack(region, state, entryCommand, view))
+      for (const put of unpacked(region, entryCommand)) apply(put, position);
     position++;
     if (proposed !== undefined) proposed.respondedCount++;
   }

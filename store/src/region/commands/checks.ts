@@ -3,7 +3,7 @@
  * client gets.
  */
 import { RheaError } from "@rhea/common";
-import { CommandKind, FINGERPRINT_BYTES, LIMITS, type Command } from "@rhea/proto";
+import { CommandKind, FINGERPRINT_BYTES, LIMITS, PACK_LIMITS, type Command } from "@rhea/proto";
 
 /** Throws KEY_TOO_LARGE unless the key has 1..4096 bytes. */
 export function checkKey(key: Uint8Array): void {
@@ -40,6 +40,15 @@ export function checkEntries(command: Command, kind: string): void {
     if (remove && command.kind !== CommandKind.CMD_COMPARE_AND_WRITE_ALL)
       throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has remove, which needs CMD_COMPARE_AND_WRITE_ALL`);
   }
+}
+
+export function checkPack(pack: Command): void {
+  if (pack.idempotency !== null) throw new RheaError("INVALID_ARGUMENT", "a pack takes no idempotency key");
+  const bytes = pack.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  if (bytes > PACK_LIMITS.bytes)
+    throw new RheaError("BATCH_TOO_LARGE", `a pack has ${bytes} bytes; at most ${PACK_LIMITS.bytes} are allowed`);
+  checkSession({ ...pack, seq: pack.seq + Math.max(0, pack.entries.length - 1) });
+  checkEntries(pack, "a pack");
 }
 
 /** Throws INVALID_ARGUMENT for a TTL that is too long, or on a command that writes no value. */

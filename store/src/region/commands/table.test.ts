@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { Command, CommandKind, type CommandInit } from "@rhea/proto";
+import { Command, CommandKind, isPackOfPuts, type CommandInit } from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { encodeLock } from "../../format/lock-record.js";
 import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
@@ -182,7 +182,7 @@ describe("commands", () => {
         if (command.kind === CommandKind.CMD_RAISE_SEQUENCES)
           for (const entry of command.entries) entry.value = Buffer.alloc(8);
         const { from, readSet, grows } = ruleOf(command);
-        if (from === "nobody" || needsOwnEntry(command) || isKeyspaceCommand(command)) return;
+        if (from === "nobody" || needsOwnEntry(command) || isKeyspaceCommand(command) || isPackOfPuts(command)) return;
         const view = (read: string): Buffer | undefined => {
           assert.ok(readSet(command).includes(read), `kind ${command.kind} reads ${read}`);
           return stored && (read.startsWith(LOCKS) ? lock : stored);

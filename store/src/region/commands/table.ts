@@ -12,6 +12,7 @@ import {
   KEYSPACES_LEVEL,
   LIMITS,
   MERGE_LEVEL,
+  PACKS_LEVEL,
   RANGE_CHECKS_LEVEL,
   SESSION_EXPIRY_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
@@ -26,7 +27,16 @@ import {
   type KeyValue,
 } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
-import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkTtl, checkValue } from "./checks.js";
+import {
+  checkEntries,
+  checkKey,
+  checkKeyCount,
+  checkPack,
+  checkRange,
+  checkSession,
+  checkTtl,
+  checkValue,
+} from "./checks.js";
 import { CLAIM_RULE } from "./claim.js";
 import {
   NOT_APPLIED,
@@ -91,9 +101,14 @@ export interface CommandRule {
   readonly viewedBytes?: number;
   /**
    * Computes the result and the writes. `unbatched`: the command is slow or changes the epoch, so it gets its own entry
-   * and a handler in `apply.ts`. `keyspace`: the region's etcd keyspace applies it.
+   * and a handler in `apply/standalone.ts`. `keyspace`: the region's etcd keyspace applies it. `pack`: its puts are
+   * applied one by one.
    */
-  readonly decide: ((view: View, command: Command, context: ApplyContext) => Decision) | "unbatched" | "keyspace";
+  readonly decide:
+    | ((view: View, command: Command, context: ApplyContext) => Decision)
+    | "unbatched"
+    | "keyspace"
+    | "pack";
 }
 
 const NO_KEYS: readonly string[] = [];
@@ -212,6 +227,15 @@ const RULES = {
     check: (command) => checkEntries(command, "putList"),
     readSet: nothing,
     decide: (_, { entries }) => applied(entries.map(put)),
+  },
+  [CommandKind.CMD_PUT_EACH]: {
+    ...WRITES,
+    level: PACKS_LEVEL,
+    blindly: "puts",
+    keys: "entries",
+    check: checkPack,
+    readSet: nothing,
+    decide: "pack",
   },
   [CommandKind.CMD_GET_SEQUENCE]: {
     ...WRITES,
@@ -368,7 +392,8 @@ export function checkCommand(command: Command, bytes: number): void {
 
 /** Throws VERSION_UNSUPPORTED where {@link decide} would. */
 export function requireDecidable(command: Command): void {
-  if (ruleOf(command) === RESERVED || typeof ruleOf(command).decide === "string") refuseKind(command);
+  const rule = ruleOf(command);
+  if (rule === RESERVED || rule.decide === "unbatched" || rule.decide === "keyspace") refuseKind(command);
 }
 
 /**

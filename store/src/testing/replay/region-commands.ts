@@ -51,6 +51,9 @@ async function values(log: Recorder): Promise<void> {
     entries: ["e", "f", "g", "x"].map((name) => row(name, "1")),
     ttlMs,
   });
+  const pack = { kind: Kind.CMD_PUT_EACH, clientId: Buffer.alloc(16, 8), lowestOutstanding: 1, issuedAt: log.nowMs };
+  await log.log("a pack of puts", { ...pack, seq: 1, entries: [row("p", "1"), row("q", "1"), row("p", "2")] });
+  await log.log("a pack with a duplicate", { ...pack, seq: 3, entries: [row("p", "2"), row("q", "2")] });
   const renew = { kind: Kind.CMD_RENEW, key: bytes("e"), ttlMs };
   await log.call("renew", renew);
   await log.call("renew for less", { ...renew, ttlMs: 1 });

@@ -1,0 +1,104 @@
+// Package rhea is a client for Rhea's native keys, over the gateway's HTTP API.
+//
+// A call is retried, through any of the gateways, until its context ends. A write is applied at most once however
+// often it is sent. If it fails without [ErrOutcomeUnknown], it was not applied.
+package rhea
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const version = "0.4.0"
+
+// Config says how to reach the gateways. Only Endpoints is required.
+type Config struct {
+	// Endpoints are the URLs of gateways or load balancers. The client uses one until it fails, and then the next.
+	Endpoints []string
+	// CredentialsDir holds any of the files ca.crt, token, and tls.crt with tls.key. They are read again as they
+	// rotate, and used only with https. Default: /var/run/rhea, if it exists. Without ca.crt, the system's CAs apply.
+	CredentialsDir string
+	// Timeout limits a call whose context has no deadline, but not a wait for a lock or for changes. Default: 30 s.
+	Timeout time.Duration
+	// Logger is warned of outages that a watch or a wait for a lock outlasts. Default: slog.Default().
+	Logger *slog.Logger
+}
+
+// Client is safe for concurrent use.
+type Client struct {
+	endpoints   []string
+	failures    atomic.Uint64 // selects the endpoint
+	credentials credentials
+	http        *http.Client
+	timeout     time.Duration
+	logger      *slog.Logger
+	lifetime    context.Context
+	close       context.CancelCauseFunc
+}
+
+// New checks the configuration. It does not connect.
+func New(config Config) (*Client, error) {
+	if len(config.Endpoints) == 0 {
+		return nil, invalid("Config.Endpoints is empty: give the URL of a gateway")
+	}
+	if config.Timeout < 0 {
+		return nil, invalid("Config.Timeout is negative")
+	}
+	c := &Client{timeout: cmp.Or(config.Timeout, 30*time.Second), logger: cmp.Or(config.Logger, slog.Default())}
+	for _, endpoint := range config.Endpoints {
+		u, err := url.Parse(endpoint)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(endpoint, "?#@,") {
+			return nil, invalid("endpoint %q is not a URL such as https://demo-gateway.rhea.svc", endpoint)
+		}
+		if u.Scheme == "http" && config.CredentialsDir != "" {
+			return nil, invalid("credentials are not sent to %s: use https", endpoint)
+		}
+		c.endpoints = append(c.endpoints, strings.TrimRight(u.String(), "/"))
+	}
+	var err error
+	if c.credentials, err = findCredentials(config.CredentialsDir); err != nil {
+		return nil, err
+	}
+	c.http = &http.Client{
+		Transport: &http.Transport{
+			DialContext:         dialer.DialContext,
+			DialTLSContext:      c.credentials.dialTLS,
+			MaxIdleConnsPerHost: 64,
+			IdleConnTimeout:     30 * time.Second,
+		},
+		// Following a redirect would turn a write into a GET.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	c.lifetime, c.close = context.WithCancelCause(context.Background())
+	return c, nil
+}
+
+// Close ends all calls, watches and leases with [ErrClosed]. Locks and keys that it kept alive are left to expire.
+func (c *Client) Close() {
+	c.close(ErrClosed)
+	c.http.CloseIdleConnections()
+}
+
+// untilClosed returns a context that also ends with the client.
+func (c *Client) untilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if c.lifetime.Err() != nil {
+		cancel(ErrClosed)
+	}
+	stop := context.AfterFunc(c.lifetime, func() { cancel(ErrClosed) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
+// withDeadline adds the default timeout to a context that has no deadline.
+func (c *Client) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, c.timeout)
+}

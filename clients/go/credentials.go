@@ -1,0 +1,74 @@
+package rhea
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const podCredentials = "/var/run/rhea"
+
+var dialer = &net.Dialer{Timeout: 5 * time.Second}
+
+// credentials is a directory whose files may be replaced at any time.
+type credentials string
+
+func findCredentials(dir string) (credentials, error) {
+	if dir == "" {
+		return podCredentials, nil
+	}
+	for _, name := range []string{"ca.crt", "token", "tls.crt"} {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			return credentials(dir), nil
+		}
+	}
+	return "", invalid("the directory %s has no ca.crt, token or tls.crt", dir)
+}
+
+// read returns nil for a file that does not exist.
+func (dir credentials) read(name string) ([]byte, error) {
+	data, err := os.ReadFile(filepath.Join(string(dir), name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return data, err
+}
+
+func (dir credentials) token() (string, error) {
+	data, err := dir.read("token")
+	return strings.TrimSpace(string(data)), err
+}
+
+func (dir credentials) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	ca, caErr := dir.read("ca.crt")
+	cert, certErr := dir.read("tls.crt")
+	key, keyErr := dir.read("tls.key")
+	if err := cmp.Or(caErr, certErr, keyErr); err != nil {
+		return nil, err
+	}
+	config := &tls.Config{}
+	if ca != nil {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(ca) {
+			return nil, fmt.Errorf("%s/ca.crt has no PEM certificate", dir)
+		}
+	}
+	if cert != nil {
+		pair, err := tls.X509KeyPair(cert, key)
+		if err != nil {
+			return nil, fmt.Errorf("tls.crt and tls.key in %s: %w", dir, err)
+		}
+		// Sent even if the gateway names other CAs, so that its 401 can say what is wrong.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, address)
+}

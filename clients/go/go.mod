@@ -1,0 +1,3 @@
+module rhea/clients/go
+
+go 1.24

@@ -1,0 +1,150 @@
+package rhea
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"regexp"
+	"strconv"
+	"time"
+)
+
+// Version identifies one write of a key. Versions can only be compared for equality.
+type Version string
+
+// Entry is a key with its value. Keys and values are any bytes.
+type Entry struct {
+	Key     string
+	Value   []byte
+	Version Version
+	// TTL is the time left until the key expires, or 0 if it does not. Only Get and lists report it.
+	TTL time.Duration
+}
+
+// Condition makes a write fail with [ErrConditionFailed] unless it holds. It is also a [PutOption].
+type Condition func(*request)
+
+// PutOption is a [Condition], [WithTTL] or [KeepTTL].
+type PutOption interface{ apply(*request) }
+
+type parameter struct{ name, value string }
+
+func (p parameter) apply(r *request) { r.query.Add(p.name, p.value) }
+func (c Condition) apply(r *request) { c(r) }
+
+// IfVersion requires the key to have this version.
+func IfVersion(version Version) Condition {
+	return func(r *request) { r.header.Add("If-Match", `"`+url.PathEscape(string(version))+`"`) }
+}
+
+// IfAbsent requires the key not to exist.
+func IfAbsent() Condition { return func(r *request) { r.header.Set("If-None-Match", "*") } }
+
+// WithTTL makes the key expire.
+func WithTTL(ttl time.Duration) PutOption { return parameter{"ttlMs", formatMs(ttl)} }
+
+// KeepTTL leaves the key's expiry as it is.
+func KeepTTL() PutOption { return parameter{"keepTtl", "true"} }
+
+// A proxy that compresses may add W/ or a suffix.
+var etag = regexp.MustCompile(`^(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"$`)
+
+func (r *response) version() Version {
+	return Version(etag.ReplaceAllString(r.header.Get("ETag"), "$1"))
+}
+
+// Get reads a key linearizably. It fails with [ErrNotFound] if the key does not exist.
+func (c *Client) Get(ctx context.Context, key string) (Entry, error) {
+	got, err := c.do(ctx, keyRequest("GET", "kv", key))
+	if err != nil {
+		return Entry{}, err
+	}
+	ttlMs, _ := strconv.ParseInt(got.header.Get("Rhea-Ttl-Ms"), 10, 64) // absent without a TTL
+	return Entry{key, got.body, got.version(), time.Duration(ttlMs) * time.Millisecond}, nil
+}
+
+// Put writes a key and returns its new version. Without [WithTTL] or [KeepTTL], the key becomes permanent.
+func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
+	written, err := c.put(ctx, key, value, options)
+	if err != nil {
+		return "", err
+	}
+	return written.version(), nil
+}
+
+func (c *Client) put(ctx context.Context, key string, value []byte, options []PutOption) (*response, error) {
+	r := keyRequest("PUT", "kv", key)
+	// net/http may still be reading the body after a call has failed.
+	r.body = append(r.body, value...)
+	for _, option := range options {
+		option.apply(r)
+	}
+	return c.do(ctx, r)
+}
+
+// Delete removes a key, if it exists.
+func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition) error {
+	r := keyRequest("DELETE", "kv", key)
+	for _, condition := range conditions {
+		condition(r)
+	}
+	_, err := c.do(ctx, r)
+	return err
+}
+
+// DeletePrefix removes all keys with a prefix, which must not be empty. It is atomic only within each region.
+func (c *Client) DeletePrefix(ctx context.Context, prefix string) error {
+	return c.post(ctx, "delete-prefix", fields{"prefixBase64": []byte(prefix)}, nil)
+}
+
+// fields is a JSON object, in which a []byte becomes base64.
+type fields map[string]any
+
+func (c *Client) post(ctx context.Context, path string, body fields, result any) (err error) {
+	r := newRequest("POST", path)
+	r.result = result
+	r.header.Set("Content-Type", "application/json")
+	if r.body, err = json.Marshal(body); err == nil {
+		_, err = c.do(ctx, r)
+	}
+	return err
+}
+
+// Update replaces a key's value with the result of change, and keeps its expiry. The argument of change is nil if the
+// key does not exist. It is called again if somebody else writes first, and its error ends the update.
+func (c *Client) Update(ctx context.Context, key string, change func(value []byte) ([]byte, error)) (Entry, error) {
+	ctx, cancel := c.withDeadline(ctx)
+	defer cancel()
+	for conflicts := 0; ; conflicts++ {
+		old, err := c.Get(ctx, key)
+		options := []PutOption{IfVersion(old.Version), KeepTTL()}
+		if errors.Is(err, ErrNotFound) {
+			options = []PutOption{IfAbsent()}
+		} else if err != nil {
+			return Entry{}, err
+		}
+		value, err := change(old.Value)
+		if err != nil {
+			return Entry{}, err
+		}
+		version, err := c.Put(ctx, key, value, options...)
+		if err == nil {
+			return Entry{Key: key, Value: value, Version: version}, nil
+		}
+		if !errors.Is(err, ErrConditionFailed) {
+			return Entry{}, err
+		}
+		sleep(ctx, backoff(conflicts)/4)
+	}
+}
+
+// Sequence takes count consecutive numbers that no other caller gets, and returns the first. A sequence begins at 0.
+func (c *Client) Sequence(ctx context.Context, name string, count int64) (int64, error) {
+	var block struct{ Start int64 }
+	r := keyRequest("POST", "sequences", name)
+	r.result = &block
+	r.query.Set("step", strconv.FormatInt(count, 10))
+	_, err := c.do(ctx, r)
+	return block.Start, err
+}

@@ -1,0 +1,105 @@
+package rhea
+
+import (
+	"context"
+	"time"
+)
+
+// Txn is applied atomically, across regions too, if all its checks hold. Gets see the state before its writes, and
+// deletes come before puts.
+type Txn struct {
+	Checks  []Check
+	Gets    []string
+	Deletes []string
+	Puts    []Put
+}
+
+// Put is a write in a transaction. Without TTL or KeepTTL, the key becomes permanent.
+type Put struct {
+	Key     string
+	Value   []byte
+	TTL     time.Duration
+	KeepTTL bool
+}
+
+// TxnResult is in the order of the transaction's Gets and Puts.
+type TxnResult struct {
+	// Gets has nil for a key that does not exist.
+	Gets []*Entry
+	// Versions can have empty ones, if a failure interrupted a commit across regions.
+	Versions []Version
+}
+
+// Check is a condition of a transaction. [Lock.Check] and [Client.ListForTxn] return others.
+type Check struct{ fields fields }
+
+// HasVersion holds if the key has this version.
+func HasVersion(key string, version Version) Check {
+	return Check{fields{"keyBase64": []byte(key), "version": version}}
+}
+
+// HasValue holds if the key has this value.
+func HasValue(key string, value []byte) Check {
+	return Check{fields{"keyBase64": []byte(key), "valueBase64": append([]byte{}, value...)}}
+}
+
+// Absent holds if the key does not exist.
+func Absent(key string) Check { return Check{fields{"keyBase64": []byte(key), "absent": true}} }
+
+// HasToken holds while the lock is held with this fencing token.
+func HasToken(lock string, token int64) Check {
+	return Check{fields{"keyBase64": []byte(lock), "fencingToken": token}}
+}
+
+// ListForTxn returns up to 16,384 entries, and a check that holds until a key in the range is added, written or
+// removed.
+func (c *Client) ListForTxn(ctx context.Context, keys Range) ([]Entry, Check, error) {
+	r := keys.request("kv")
+	r.query.Set("forTransaction", "true")
+	entries, last, err := c.listAll(ctx, r)
+	return entries, Check{fields{"rangeToken": last.RangeToken}}, err
+}
+
+// Commit runs a transaction. If a check does not hold, it fails with [ErrConditionFailed], and [Error.FailedCheck]
+// says which.
+func (c *Client) Commit(ctx context.Context, txn Txn) (TxnResult, error) {
+	keyOnly := func(key string) fields { return fields{"keyBase64": []byte(key)} }
+	body := fields{
+		"checks":  convert(txn.Checks, func(check Check) fields { return check.fields }),
+		"gets":    convert(txn.Gets, keyOnly),
+		"deletes": convert(txn.Deletes, keyOnly),
+		"puts":    convert(txn.Puts, Put.fields),
+	}
+	var result struct{ Gets, Puts []wireEntry }
+	if err := c.post(ctx, "txn", body, &result); err != nil {
+		return TxnResult{}, err
+	}
+	found := func(w wireEntry) *Entry {
+		if w.Absent {
+			return nil
+		}
+		entry := w.entry()
+		return &entry
+	}
+	return TxnResult{convert(result.Gets, found), convert(result.Puts, func(w wireEntry) Version { return w.Version })}, nil
+}
+
+func (p Put) fields() fields {
+	result := fields{"keyBase64": []byte(p.Key), "valueBase64": append([]byte{}, p.Value...)}
+	if p.TTL != 0 {
+		result["ttlMs"] = milliseconds(p.TTL)
+	}
+	if p.KeepTTL {
+		result["keepTtl"] = true
+	}
+	return result
+}
+
+// convert never returns nil, which would be null in JSON.
+func convert[From, To any](items []From, each func(From) To) []To {
+	result := make([]To, len(items))
+	for i, item := range items {
+		result[i] = each(item)
+	}
+	return result
+}

@@ -1,0 +1,106 @@
+package rhea
+
+import (
+	"context"
+	"iter"
+	"sync/atomic"
+)
+
+// Kind says what happened to a key.
+type Kind string
+
+// The kinds of a [Change].
+const (
+	KindPut    Kind = "put"
+	KindDelete Kind = "delete"
+	KindExpire Kind = "expire"
+)
+
+// Change is what happened to one key. Only a put has a Value and a Version.
+type Change struct {
+	Kind Kind
+	Entry
+	// Previous is the replaced value, with [WithPrevious]. It is nil if there was none, or if PreviousOmitted.
+	Previous []byte
+	// PreviousOmitted means that over 16 MiB were replaced at once.
+	PreviousOmitted bool
+}
+
+// WatchOption changes what a watch reports.
+type WatchOption struct{ parameter }
+
+// WithPrevious adds the replaced values.
+func WithPrevious() WatchOption { return WatchOption{parameter{"previous", "true"}} }
+
+// From starts after the [Watch.Position] of an earlier watch with the same range and options. It is not for
+// [Client.ListAndWatch].
+func From(position string) WatchOption { return WatchOption{parameter{"from", position}} }
+
+// Watch is a position in the changes of a range. It has a connection only during a loop over [Watch.Changes], so it
+// needs no closing.
+type Watch struct {
+	client   *Client
+	request  *request
+	position atomic.Value
+}
+
+func watchRequest(path string, keys Range, options []WatchOption) *request {
+	r := keys.request(path)
+	for _, option := range options {
+		option.apply(r)
+	}
+	return r
+}
+
+// Watch returns a watch that reports every change after this call.
+func (c *Client) Watch(ctx context.Context, keys Range, options ...WatchOption) (*Watch, error) {
+	ctx, cancel := c.withDeadline(ctx)
+	defer cancel()
+	w := &Watch{client: c, request: watchRequest("watch", keys, options)}
+	err := follow(ctx, c, w.request, func(first event, _ struct{}) bool {
+		w.position.Store(first.id)
+		return false
+	})
+	if err != nil {
+		return nil, err
+	}
+	w.request.query.Del("from")
+	return w, nil
+}
+
+// ListAndWatch returns the entries of one instant, and a watch of exactly the changes after it.
+func (c *Client) ListAndWatch(ctx context.Context, keys Range, options ...WatchOption) ([]Entry, *Watch, error) {
+	r := watchRequest("kv", keys, options)
+	r.query.Set("forWatch", "true")
+	entries, last, err := c.listAll(ctx, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	w := &Watch{client: c, request: watchRequest("watch", keys, options)}
+	w.position.Store(last.Position)
+	w.request.header.Set("Last-Event-ID", last.Position)
+	return entries, w, nil
+}
+
+// Position is after the changes that were last yielded. Save it to resume in another process with [From].
+func (w *Watch) Position() string { return w.position.Load().(string) }
+
+// Changes yields each change once, in batches of whole transactions, and outlasts any outage. An error comes last,
+// also when ctx ends. After [ErrCompacted], call [Client.ListAndWatch] again.
+//
+// Only one loop may run at a time. A later loop goes on where the earlier one stopped.
+func (w *Watch) Changes(ctx context.Context) iter.Seq2[[]Change, error] {
+	return func(yield func([]Change, error) bool) {
+		err := follow(ctx, w.client, w.request, func(next event, data struct{ Changes []wireEntry }) bool {
+			w.position.Store(next.id)
+			return len(data.Changes) == 0 || yield(convert(data.Changes, wireEntry.change), nil)
+		})
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}
+
+func (w wireEntry) change() Change {
+	return Change{w.Kind, w.entry(), either(w.Previous, w.PreviousBase64), w.IsPreviousOmitted}
+}

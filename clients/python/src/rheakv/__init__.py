@@ -1,0 +1,45 @@
+"""A client for Rhea's native keys, over the gateway's HTTP API.
+
+A call is retried, through any of the gateways, until its timeout. A write is applied at most once however often it is
+sent. If it raises a RheaError other than OutcomeUnknownError, it was not applied.
+"""
+
+from ._blocking import Client, Watch
+from ._client import AsyncClient
+from ._errors import (
+    CompactedError,
+    ConditionFailedError,
+    LeaseLostError,
+    LockHeldError,
+    OutcomeUnknownError,
+    RheaError,
+    UnavailableError,
+)
+from ._lease import Lease, LiveKey, Lock
+from ._values import Change, Check, Entry, Holder, Put, TransactionResult
+from ._version import __version__
+from ._watch import AsyncWatch
+
+__all__ = [
+    "AsyncClient",
+    "AsyncWatch",
+    "Change",
+    "Check",
+    "Client",
+    "CompactedError",
+    "ConditionFailedError",
+    "Entry",
+    "Holder",
+    "Lease",
+    "LeaseLostError",
+    "LiveKey",
+    "Lock",
+    "LockHeldError",
+    "OutcomeUnknownError",
+    "Put",
+    "RheaError",
+    "TransactionResult",
+    "UnavailableError",
+    "Watch",
+    "__version__",
+]

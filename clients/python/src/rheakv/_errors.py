@@ -1,0 +1,55 @@
+"""The errors that calls raise."""
+
+
+class RheaError(Exception):
+    """A failed call.
+
+    `code` is one of the HTTP API's stable codes, such as PERMISSION_DENIED. If no gateway answered, it is UNAVAILABLE,
+    or UNEXPECTED_RESPONSE for a response that a retry would not change. After `close()` it is CLOSED.
+    """
+
+    def __init__(self, code: str, detail: str) -> None:
+        super().__init__(code, detail)
+        self.code = code
+        self.detail = detail
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.detail}"
+
+
+class OutcomeUnknownError(RheaError):
+    """A write may have been applied, or may still be."""
+
+    def __str__(self) -> str:
+        return f"the outcome of the write is unknown: {super().__str__()}"
+
+
+class UnavailableError(RheaError):
+    """No gateway gave an answer in time, and nothing was written."""
+
+
+class ConditionFailedError(RheaError):
+    """A write's condition does not hold. For a transaction, `failed_check` is the index of a check that failed."""
+
+    failed_check: int | None = None
+
+
+class CompactedError(RheaError):
+    """A watch or a list cannot go on from its position. List the keys again."""
+
+
+class LockHeldError(RheaError):
+    """Somebody else holds the lock."""
+
+
+class LeaseLostError(RheaError):
+    """A lock, or a key that was kept alive, can no longer be relied on."""
+
+
+ERRORS: dict[str, type[RheaError]] = {
+    "CONDITION_FAILED": ConditionFailedError,
+    "COMPACTED": CompactedError,
+    "SNAPSHOT_EXPIRED": CompactedError,
+    "LOCK_HELD": LockHeldError,
+    "LOCK_LOST": LeaseLostError,
+}

@@ -1,0 +1,137 @@
+"""Arguments and results, and their forms in the HTTP API."""
+
+import base64
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Literal, Self
+
+Data = str | bytes
+Json = Mapping[str, Any]
+
+
+def to_bytes(data: Data) -> bytes:
+    if isinstance(data, str):
+        return data.encode("utf-8", "surrogateescape")
+    if isinstance(data, bytes | bytearray | memoryview):
+        return bytes(data)
+    raise TypeError(f"a key or value must be str or bytes, not {type(data).__name__}")
+
+
+def to_field(name: str, data: Data) -> dict[str, Any]:
+    return {f"{name}Base64": base64.b64encode(to_bytes(data)).decode()}
+
+
+def to_text(data: bytes | None) -> str:
+    return (data or b"").decode("utf-8", "surrogateescape")
+
+
+def to_ms(seconds: float | None) -> int | None:
+    """Rounds up, so that a positive time stays positive."""
+    return None if seconds is None else math.ceil(seconds * 1000)
+
+
+def from_field(name: str, wire: Json) -> bytes | None:
+    if name in wire:
+        return to_bytes(wire[name])
+    return base64.b64decode(wire[f"{name}Base64"]) if f"{name}Base64" in wire else None
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A key with its value. In `key`, bytes that are not UTF-8 are surrogate escapes, as in a file name."""
+
+    key: str
+    value: bytes
+    version: str
+    """Identifies one write of the key. Versions can only be compared for equality."""
+    ttl: float | None = None
+    """The seconds until the key expires, if it does. Only `get` and lists report it."""
+
+
+def to_entry(wire: Json) -> Entry:
+    ttl = wire["ttlMs"] / 1000 if "ttlMs" in wire else None
+    return Entry(to_text(from_field("key", wire)), from_field("value", wire) or b"", wire.get("version", ""), ttl)
+
+
+@dataclass(frozen=True)
+class Change:
+    """What happened to one key. `value` and `version` are empty unless it was a put."""
+
+    kind: Literal["put", "delete", "expire"]
+    key: str
+    value: bytes
+    version: str
+    previous: bytes | None
+    """The replaced value, if the watch asked for it and there was one."""
+    previous_omitted: bool
+    """The replaced value is not known, because over 16 MiB were replaced at once."""
+
+
+def to_change(wire: Json) -> Change:
+    entry, omitted = to_entry(wire), wire.get("isPreviousOmitted", False)
+    return Change(wire["kind"], entry.key, entry.value, entry.version, from_field("previous", wire), omitted)
+
+
+@dataclass(frozen=True)
+class Holder:
+    """Who holds a lock or leads an election."""
+
+    name: str
+    token: int
+
+
+def to_holder(wire: Json) -> Holder | None:
+    return Holder(to_text(from_field("context", wire)), wire["fencingToken"]) if wire else None
+
+
+@dataclass(frozen=True)
+class Check:
+    """A condition of a transaction. `Lock.check` and `list_for_transaction` give others."""
+
+    fields: Json
+
+    @classmethod
+    def version(cls, key: Data, version: str) -> Self:
+        """Holds if the key has this version."""
+        return cls(to_field("key", key) | {"version": version})
+
+    @classmethod
+    def value(cls, key: Data, value: Data) -> Self:
+        """Holds if the key has this value."""
+        return cls(to_field("key", key) | to_field("value", value))
+
+    @classmethod
+    def absent(cls, key: Data) -> Self:
+        """Holds if the key does not exist."""
+        return cls(to_field("key", key) | {"absent": True})
+
+    @classmethod
+    def token(cls, lock: Data, token: int) -> Self:
+        """Holds while the lock is held with this fencing token."""
+        return cls(to_field("key", lock) | {"fencingToken": token})
+
+
+@dataclass(frozen=True)
+class Put:
+    """A write in a transaction. Without `ttl`, in seconds, or `keep_ttl`, the key becomes permanent."""
+
+    key: Data
+    value: Data
+    ttl: float | None = field(default=None, kw_only=True)
+    keep_ttl: bool = field(default=False, kw_only=True)
+
+
+def from_put(put: Put) -> Json:
+    options = {"ttlMs": to_ms(put.ttl), "keepTtl": put.keep_ttl or None}
+    given = {name: value for name, value in options.items() if value is not None}
+    return to_field("key", put.key) | to_field("value", put.value) | given
+
+
+@dataclass(frozen=True)
+class TransactionResult:
+    """In the order of the transaction's gets and puts."""
+
+    gets: list[Entry | None]
+    versions: list[str]
+    """One can be empty, if a failure interrupted a commit across regions."""

@@ -38,6 +38,8 @@ const CHECKS = [
   },
   { name: "generated code is fresh", commands: [["node", "scripts/fresh.mjs"]] },
   { name: "API reference", commands: [["node", "scripts/docs.mjs"]] },
+  { name: "Go client", commands: [["bash", "clients/check", "go"]] },
+  { name: "Python client", commands: [["bash", "clients/check", "python"]] },
   { name: "links", commands: [["node", "scripts/links.mjs"]] },
 ];
 
@@ -55,6 +57,7 @@ async function runChecks() {
     for (const command of commands) {
       const result = await runCommand(command);
       seconds += result.seconds;
+      if (result.ok && result.output.startsWith("skipped: ")) return console.log(`${name} ${result.output.trimEnd()}`);
       if (result.ok) continue;
       failures.push(name);
       console.log(`FAILED  ${name} (${seconds.toFixed(1)} s): ${command.join(" ")}\n${result.output.trimEnd()}\n`);

@@ -25,6 +25,8 @@ function places(root) {
   return [
     ...packages.map((file) => /** @type {const} */ ([file, IN_PACKAGE])),
     ["common/src/version.ts", /(?<=const VERSION = ")[^"]+/g],
+    ["clients/go/client.go", /(?<=const version = ")[^"]+/g],
+    ["clients/python/src/rheakv/_version.py", /(?<=__version__ = ")[^"]+/g],
     ["charts/rhea/Chart.yaml", /(?<=^(?:version|appVersion): "?)[^"\s]+/gm],
     ["examples/kubernetes/full.yaml", /(?<=^ {2}version: )\S+/gm],
     ...examples.map((file) => /** @type {const} */ ([file, IMAGE_TAG])),

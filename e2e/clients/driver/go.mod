@@ -1,0 +1,7 @@
+module rhea/e2e/clients/driver
+
+go 1.24
+
+require rhea/clients/go v0.0.0
+
+replace rhea/clients/go => ../../../clients/go

@@ -1,0 +1,92 @@
+/** An HTTP proxy in front of a gateway, which does to each request what a test says. */
+import { Agent, createServer, request, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { pipeline } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { listenOn } from "@rhea/common/env-node";
+
+export type Fault =
+  /** The gateway gets the request, but the connection breaks in place of its response. */
+  | "drop response"
+  /** The request is neither passed on nor answered. */
+  | "hang"
+  /** The stream breaks in the middle of its third chunk. */
+  | "cut stream"
+  | { readonly delayResponseMs: number }
+  /** The proxy answers by itself. */
+  | { readonly status: number; readonly body: string; readonly headers?: Record<string, string> }
+  | { readonly events: string };
+
+export class FaultyProxy {
+  /** It may also change the request's headers. */
+  fault: (incoming: IncomingMessage) => Fault | undefined = () => undefined;
+  /** `METHOD PATH` of each request so far. */
+  readonly requests: string[] = [];
+  /** Requests that are neither answered nor abandoned. */
+  pending = 0;
+  url = "";
+  readonly #agent = new Agent({ keepAlive: true });
+  readonly #gateway: () => string;
+  readonly #server: Server;
+
+  /** `server` may be one with TLS. */
+  constructor(gateway: () => string, server: Server = createServer()) {
+    this.#gateway = gateway;
+    this.#server = server.on("request", (incoming: IncomingMessage, outgoing: ServerResponse) => {
+      this.requests.push(`${incoming.method} ${incoming.url}`);
+      this.pending++;
+      outgoing.once("close", () => this.pending--);
+      this.#serve(incoming, outgoing).catch(() => outgoing.destroy());
+    });
+  }
+
+  async listen(scheme = "http"): Promise<this> {
+    this.url = `${scheme}://${await listenOn(this.#server, "127.0.0.1:0", "the proxy")}`;
+    return this;
+  }
+
+  /** Applies these faults to the next requests, one each, and then `rest` to all. */
+  plan(faults: (Fault | undefined)[], rest?: Fault): void {
+    this.fault = () => (faults.length > 0 ? faults.shift() : rest);
+  }
+
+  count(pattern: RegExp): number {
+    return this.requests.filter((line) => pattern.test(line)).length;
+  }
+
+  disconnect(): void {
+    this.#server.closeAllConnections();
+  }
+
+  close(): void {
+    this.#server.close();
+    this.disconnect();
+    this.#agent.destroy();
+  }
+
+  async #serve(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+    const fault = this.fault(incoming);
+    const body = await buffer(incoming);
+    if (fault === "hang") return;
+    if (typeof fault === "object" && "status" in fault)
+      return void outgoing.writeHead(fault.status, fault.headers).end(fault.body);
+    if (typeof fault === "object" && "events" in fault)
+      return void outgoing.writeHead(200, { "content-type": "text/event-stream" }).end(fault.events);
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      const { method, headers, url = "" } = incoming;
+      const passed = request(this.#gateway() + url, { method, headers, agent: this.#agent }, resolve);
+      passed.on("error", reject).end(body);
+      outgoing.once("close", () => outgoing.writableFinished || passed.destroy());
+    });
+    if (fault === "drop response") throw new Error("dropped");
+    if (typeof fault === "object") await new Promise((resolve) => setTimeout(resolve, fault.delayResponseMs));
+    outgoing.writeHead(response.statusCode ?? 502, response.headers);
+    if (fault !== "cut stream") return void pipeline(response, outgoing, () => undefined);
+    let chunks = 0;
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      // All but the blank line that ends the event, so the client has seen its id.
+      if (++chunks === 3) return void outgoing.write(chunk.subarray(0, -1), () => outgoing.destroy());
+      outgoing.write(chunk);
+    }
+    outgoing.end();
+  }
+}

@@ -1,0 +1,47 @@
+/** Runs the program in each client's README, whose `text` block is its output. */
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { PYTHON, go, output } from "../harness/clients.js";
+import { blocksOf, inClone } from "../harness/page.js";
+
+async function runExample(language: string, url: string, run: (code: string) => Promise<string>): Promise<void> {
+  const blocks = blocksOf(`clients/${language}/README.md`);
+  assert.equal(blocks.map((block) => block.language).join(), `${language},text`);
+  const [program = "", printed] = blocks.map(({ code }) => code);
+  assert.equal(await run(program.replace("http://127.0.0.1:7480", url)), printed);
+}
+
+export async function runGoReadme(folder: string, url: string): Promise<void> {
+  const [repository, app] = [join(folder, "rhea"), join(folder, "app")];
+  cpSync(inClone("clients/go"), join(repository, "clients/go"), { recursive: true });
+  const author = ["-c", "user.name=test", "-c", "user.email=test@rhea.invalid", "-c", "commit.gpgSign=false"];
+  for (const args of [
+    ["init", "-b", "main"],
+    ["add", "."],
+    [...author, "commit", "-m", "test"],
+  ])
+    await output(["git", ...args], repository);
+  // Go takes no file URL, so Git maps a reserved name to the folder.
+  const env = {
+    GOPROXY: "direct",
+    GOPRIVATE: "rhea.invalid",
+    GOMODCACHE: join(folder, "modules"),
+    GIT_ALLOW_PROTOCOL: "https:file",
+    GIT_CONFIG_COUNT: "1",
+    GIT_CONFIG_KEY_0: `url.file://${repository}.insteadOf`,
+    GIT_CONFIG_VALUE_0: "https://rhea.invalid/rhea",
+  };
+  mkdirSync(app);
+  await go(["mod", "init", "app"], app, env);
+  await go(["mod", "edit", "-replace", "rhea/clients/go=rhea.invalid/rhea.git/clients/go@main"], app, env);
+  await runExample("go", url, async (code) => {
+    writeFileSync(join(app, "main.go"), code);
+    await go(["mod", "tidy"], app, env);
+    return go(["run", "."], app, env);
+  });
+}
+
+export function runPythonReadme(folder: string, env: NodeJS.ProcessEnv, url: string): Promise<void> {
+  return runExample("python", url, (code) => output([PYTHON, "-c", code], folder, env));
+}

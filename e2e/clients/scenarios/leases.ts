@@ -1,0 +1,122 @@
+import assert from "node:assert/strict";
+import { WAIT_MS } from "../driver.js";
+import { LONG_MS, eventually, type Scenarios, type Scene } from "../scenario.js";
+
+const RENEWAL = /^(?:PUT \/v1\/locks|POST \/v1\/renew)\//;
+
+/** Resolves with a lease that has outlived its TTL. A machine too slow for one TTL gets a longer one. */
+async function outliveTtl({ client, proxy, key }: Scene, op: string) {
+  for (let ttlMs = 1_500; ; ttlMs *= 2) {
+    assert.ok(ttlMs < 60_000, "every lease was lost");
+    const task = client.start(op, { key, value: "v", ttlMs });
+    await task.event(0);
+    const before = proxy.count(RENEWAL);
+    const isHeld = () => client.call<boolean>("held");
+    await eventually("it is renewed or lost", async () => proxy.count(RENEWAL) > before + 3 || !(await isHeld()));
+    if (await isHeld()) return task;
+    await task.ended;
+  }
+}
+
+/** The next renewal is applied, but its response is late, and nothing gets through after it. */
+const cutOff = ({ proxy }: Scene): void => proxy.plan([{ delayResponseMs: 700 }], "hang");
+
+export const LEASE_SCENARIOS: Scenarios = {
+  async "renews a lock until it is released"(scene) {
+    await (await outliveTtl(scene, "lock")).cancel();
+    const renewals = scene.proxy.count(RENEWAL);
+    await scene.kv.lock(scene.key, { leaseMs: LONG_MS }).lock();
+    assert.equal(await scene.client.call("held"), false);
+    assert.ok(scene.proxy.count(RENEWAL) <= renewals + 1); // one may have been on its way
+  },
+
+  async "keeps a key alive until somebody overwrites it, and then leaves it"(scene) {
+    const task = await outliveTtl(scene, "keepAlive");
+    await scene.kv.put(scene.key, "another's");
+    assert.equal((await task.ended)?.kind, "lost");
+    assert.equal(String(await scene.kv.get(scene.key)), "another's");
+  },
+
+  async "claims a key that is absent, and deletes it on release"({ client, kv, key }) {
+    const claim = { key, value: "v", ttlMs: LONG_MS, absent: true };
+    const task = client.start("keepAlive", claim);
+    assert.equal(await task.event(0), (await kv.getEntry(key))?.version);
+    await assert.rejects(client.call("keepAlive", claim), { kind: "condition" });
+    await task.cancel();
+    assert.equal(await kv.get(key), undefined);
+  },
+
+  async "hands an election over, as its observer sees"({ client, connect, proxy, key }) {
+    const observer = connect([proxy.url]).start("observe", { key });
+    assert.equal(await observer.event(0), null);
+    const ada = client.start<number>("lock", { key, ttlMs: LONG_MS, holder: "ada é" });
+    const token = await ada.event(0);
+    assert.deepEqual(await observer.event(1), { name: "ada é", token });
+    assert.deepEqual(await client.call("holder", { key }), { name: "ada é", token });
+    await assert.rejects(client.call("lock", { key, ttlMs: LONG_MS, waitMs: 0 }), { kind: "held" });
+    const grace = connect([proxy.url]).start<number>("lock", { key, ttlMs: LONG_MS, holder: "grace" });
+    await eventually("grace waits", () => proxy.count(/waitMs=20000/) > 0);
+    proxy.disconnect();
+    await eventually("the observer is back", () => proxy.count(/watch-lock/) > 1);
+    await ada.cancel();
+    const next = { name: "grace", token: await grace.event(0) };
+    assert.ok(next.token > token);
+    await eventually("the observer knows", () => JSON.stringify(observer.events.at(-1)).includes("grace"));
+    assert.deepEqual(observer.events.filter(Boolean), [{ name: "ada é", token }, next]);
+  },
+
+  async "stops waiting for a lock at its deadline, or when it is cancelled"({ client, proxy, kv, key }) {
+    await kv.lock(key, { leaseMs: LONG_MS }).lock();
+    // On a slow machine, the deadline can pass before any answer.
+    let waitMs = 150;
+    const wait = () => client.start("lock", { key, ttlMs: LONG_MS, waitMs: (waitMs *= 2) }).ended;
+    await eventually("the error names the holder", async () => (await wait())?.kind === "held");
+    const waits = proxy.count(/waitMs=20000/);
+    const waiter = client.start("lock", { key, ttlMs: LONG_MS });
+    await eventually("it waits", () => proxy.count(/waitMs=20000/) > waits);
+    assert.equal((await waiter.cancel())?.kind, "cancelled");
+    await eventually("its connection is closed", () => proxy.pending === 0);
+  },
+
+  async "knows that a lock is lost before another holds it, also after a late response"(scene) {
+    const { client, kv, key } = scene;
+    const task = client.start("lock", { key, ttlMs: 3_000 });
+    await task.event(0);
+    cutOff(scene);
+    await kv.lock(key, { leaseMs: LONG_MS }).lock({ timeoutMs: WAIT_MS });
+    assert.equal(await client.call("held"), false);
+    assert.equal((await task.ended)?.kind, "lost");
+  },
+
+  async "knows that a key is lost before it expires, also after a late response"(scene) {
+    const { client, kv, key } = scene;
+    const task = client.start("keepAlive", { key, value: "v", ttlMs: 3_000 });
+    await task.event(0);
+    cutOff(scene);
+    await eventually("the key has expired", async () => (await kv.get(key)) === undefined);
+    assert.equal(await client.call("held"), false);
+    assert.equal((await task.ended)?.kind, "lost");
+  },
+
+  async "has the write of a paused holder refused by its fencing token"({ client, kv, key }) {
+    const write = (value: string) => client.call("txn", { checks: [{ saved: true }], puts: [{ key, value }] });
+    const first = client.start("lock", { key, ttlMs: LONG_MS });
+    await first.event(0);
+    await write("in time");
+    await first.cancel();
+    const second = client.start("lock", { key, ttlMs: 2_000 });
+    await second.event(0);
+    client.signal("SIGSTOP");
+    await kv.lock(key, { leaseMs: LONG_MS }).lock({ timeoutMs: WAIT_MS });
+    const late = Promise.all([client.call("held"), assert.rejects(write("late"), { kind: "condition" })]);
+    client.signal("SIGCONT");
+    assert.deepEqual([(await late)[0], (await second.ended)?.kind], [false, "lost"]);
+    assert.equal(String(await kv.get(key)), "in time");
+  },
+
+  async "does not hand out a grant that expired on its way"({ client, proxy, key }) {
+    proxy.plan([{ delayResponseMs: 2_500 }]);
+    await client.start("lock", { key, ttlMs: 1_000 }).event(0);
+    assert.ok(proxy.count(RENEWAL) > 0);
+  },
+};

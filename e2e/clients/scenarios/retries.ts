@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { freeAddresses } from "../../harness/hand-cluster.js";
+import type { Fault } from "../faulty-proxy.js";
+import { LONG_MS, eventually, type Scenarios } from "../scenario.js";
+
+/** A gateway's error. */
+export const problem = (status: number, code: string, maybeApplied = false): Fault => ({
+  status,
+  body: JSON.stringify({ status, code, detail: "planted", maybeApplied }),
+});
+
+const BAD_GATEWAY = { status: 502, body: "<h1>Bad Gateway</h1>" };
+
+export const RETRY_SCENARIOS: Scenarios = {
+  async "gets the first result of a write whose response was lost"({ client, proxy, kv, key }) {
+    const lose = () => proxy.plan(["drop response", problem(503, "UNAVAILABLE"), BAD_GATEWAY, "drop response"]);
+    lose();
+    const version = await client.call("put", { key, value: "1", absent: true });
+    assert.equal(version, (await kv.getEntry(key))?.version);
+    lose();
+    await client.call("txn", { checks: [{ key, version }], puts: [{ key, value: "2" }] });
+    lose();
+    await assert.rejects(client.call("delete", { key, version }), { kind: "condition" });
+    lose();
+    assert.equal(await client.call("sequence", { key, count: 5 }), 0);
+    lose();
+    const lock = client.start("lock", { key, ttlMs: LONG_MS, waitMs: 0 });
+    await lock.event(0);
+    lose();
+    assert.equal((await lock.cancel())?.kind, "cancelled");
+    assert.equal(await client.call("holder", { key }), null);
+  },
+
+  async "increments twice if a proxy removes the Idempotency-Key"({ client, proxy, kv, key }) {
+    const faults: Fault[] = ["drop response"];
+    proxy.fault = ({ method, headers }) => {
+      delete headers["idempotency-key"];
+      return method === "PUT" ? faults.shift() : undefined;
+    };
+    await client.call("increment", { key });
+    assert.equal(String(await kv.get(key)), "2");
+  },
+
+  async "says that the outcome is unknown if any attempt may have been applied"({ client, proxy, key }) {
+    // A used connection, on which Go's transport repeats a request by itself.
+    await client.call("get", { key });
+    for (const first of ["drop response", BAD_GATEWAY, problem(504, "DEADLINE_EXCEEDED", true)] as const) {
+      proxy.plan([first], problem(403, "PERMISSION_DENIED"));
+      await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "PERMISSION_DENIED" });
+    }
+    proxy.plan(["drop response"], problem(422, "IDEMPOTENCY_KEY_EXPIRED", true));
+    await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "IDEMPOTENCY_KEY_EXPIRED" });
+    proxy.plan([], "hang");
+    await assert.rejects(client.call("put", { key, value: "", timeoutMs: 5_000 }), { kind: "unknown" });
+    await assert.rejects(client.call("get", { key, timeoutMs: 100 }), { kind: "unavailable" });
+  },
+
+  async "knows that a write was not applied if none was sent, or each was refused"({ client, connect, proxy, key }) {
+    const unconnected = connect((await freeAddresses(1)).map((address) => `http://${address}`));
+    await assert.rejects(unconnected.call("put", { key, value: "", timeoutMs: 300 }), { kind: "unavailable" });
+    proxy.plan([problem(503, "UNAVAILABLE"), problem(429, "SERVER_BUSY")], problem(507, "DISK_FULL"));
+    await assert.rejects(client.call("put", { key, value: "" }), { kind: "other", code: "DISK_FULL" });
+  },
+
+  async "does not take another server's response for a gateway's"({ client, proxy, key }) {
+    for (const status of [200, 302, 404]) {
+      proxy.plan([], { status, body: "<h1>Welcome</h1>" });
+      for (const op of ["get", "holder", "watch", "list"])
+        await assert.rejects(client.call(op, { key }), { code: "UNEXPECTED_RESPONSE" }, `${op} after ${status}`);
+    }
+  },
+
+  async "moves on from a gateway that is down or hangs, and stays with the next"({ connect, proxy, gatewayUrl, key }) {
+    proxy.plan([], "hang");
+    const client = connect([`http://${(await freeAddresses(1)).join()}`, proxy.url, gatewayUrl]);
+    // A short timeout shortens the wait for the hanging gateway, but a slow machine may need a longer one.
+    let timeoutMs = 1_500;
+    const get = () => client.call("get", { key, timeoutMs: (timeoutMs *= 2) }).then(Boolean, () => true);
+    await eventually("a gateway answers", async () => !(await get()));
+    const hung = proxy.requests.length;
+    await client.call("put", { key, value: "" });
+    assert.deepEqual([hung > 0, proxy.requests.length], [true, hung]);
+  },
+
+  async "abandons a call that is cancelled, and stays usable"({ client, proxy, key }) {
+    proxy.plan([], "hang");
+    const put = client.start("put", { key, value: "", timeoutMs: LONG_MS });
+    await eventually("it is sent", () => proxy.pending > 0);
+    assert.equal((await put.cancel())?.kind, "cancelled");
+    await eventually("its connection is closed", () => proxy.pending === 0);
+    proxy.plan([]);
+    assert.equal(await client.call("get", { key }), null);
+  },
+
+  async "ends watches and leases when it is closed"({ connect, proxy, key }) {
+    for (const [op, fields] of [
+      ["watch", { key }],
+      ["lock", { key, ttlMs: LONG_MS }],
+    ] as const) {
+      const client = connect([proxy.url]);
+      const task = client.start(op, fields);
+      await task.event(0);
+      await client.call("close");
+      assert.equal((await task.ended)?.kind, "closed");
+      await assert.rejects(client.call("get", { key }), { kind: "closed" });
+    }
+    await eventually("the connections are closed", () => proxy.pending === 0);
+  },
+};

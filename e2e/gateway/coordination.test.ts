@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import type { RheaClient, WatchEvent } from "@rhea/client";
 import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "../harness/boundaries.js";
+import { PYTHON, go, hasClientTools } from "../harness/clients.js";
 import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
+import { inClone } from "../harness/page.js";
 import { PROGRAMS, killAll, launch, until } from "../harness/process.js";
 
 const NAMES = ["a", "b", "c"];
@@ -43,14 +44,15 @@ describe("coordination on a cluster", function () {
   const eventually = <T>(what: string, ask: () => T | false | undefined): Promise<T> =>
     until(what, async () => ask(), WAIT_MS).catch((error: unknown) => assert.fail(`${String(error)}\n${errors}`));
 
-  function python(file: string, ...args: string[]) {
-    const path = fileURLToPath(new URL(`../../examples/coordination/${file}`, import.meta.url));
-    assert.ok(readFileSync(path, "utf8").trimEnd().split("\n").length < 60, `${file} is too long`);
-    const child = spawn("python3", [path, `http://${address}`, ...args]);
+  const python = (file: string, ...args: string[]) =>
+    example(PYTHON, inClone(`examples/coordination/${file}`), `http://${address}`, ...args);
+
+  function example(program: string, ...args: string[]) {
+    const child = spawn(program, args, { env: { ...process.env, PYTHONPATH: inClone("clients/python/src") } });
     const lines: string[] = [];
     children.push(child);
     createInterface(child.stdout).on("line", (line) => lines.push(line));
-    createInterface(child.stderr).on("line", (line) => (errors += `${file}: ${line}\n`));
+    createInterface(child.stderr).on("line", (line) => (errors += `${line}\n`));
     return { lines, child };
   }
 
@@ -93,7 +95,8 @@ describe("coordination on a cluster", function () {
   }
 
   async function election(): Promise<Check> {
-    const candidates = NAMES.map((name) => python("election.py", "campaign", name));
+    // After either leader dies, the other language takes over.
+    const candidates = [example(folder("election"), `http://${address}`, "a"), python("election.py", "campaign", "b")];
     const { lines } = python("election.py", "follow");
     const writes = () => eventsOf("scheduler/state").map(({ value }) => String(value));
     const leader = () => (lines.at(-1) === writes().at(-1) ? lines.at(-1)?.split(" ")[1] : undefined);
@@ -121,7 +124,14 @@ describe("coordination on a cluster", function () {
     };
   }
 
-  it("keeps the examples correct through splits, and kills of stores, the gateway and themselves", async () => {
+  it("has an election of at most 25 lines in each language", () => {
+    for (const file of ["examples/coordination/election.py", "clients/go/examples/election/main.go"])
+      assert.ok(readFileSync(inClone(file), "utf8").trimEnd().split("\n").length <= 25, file);
+  });
+
+  it("keeps the examples correct through splits and kills (needs Go and .ci/install python-client)", async function () {
+    if (!hasClientTools()) this.skip();
+    await go(["build", "-o", folder("election"), "./examples/election"], inClone("clients/go"));
     const gateway = start(PROGRAMS.gateway, `--address ${address}`);
     await gateway.says(/ready: /, WAIT_MS);
     const watch = await kv.watch({ prefix: "" });
@@ -141,7 +151,7 @@ describe("coordination on a cluster", function () {
       ]);
       await cluster.stop(["store-1"], "SIGKILL");
       await Promise.all(checks.map((check) => check()));
-      assert.doesNotMatch(errors, /Traceback/);
+      assert.doesNotMatch(errors, /Traceback|panic/);
     } finally {
       watch.close();
       await recording;

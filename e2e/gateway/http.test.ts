@@ -1,7 +1,7 @@
 /** The HTTP API of a real cluster, as other languages and tools see it. */
 import assert from "node:assert/strict";
 import { execFile, spawn, type ChildProcess } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { pipeline } from "node:stream";
@@ -12,13 +12,11 @@ import { listenOn } from "@rhea/common/env-node";
 import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "../harness/boundaries.js";
 import { launchGateway } from "../harness/gateway.js";
-import { hasGo } from "../harness/go.js";
 import { HandCluster } from "../harness/hand-cluster.js";
 import { killAll, until } from "../harness/process.js";
 
 const SCHEMATHESIS = process.env["SCHEMATHESIS"] ?? "";
 const here = (path: string) => fileURLToPath(new URL(path, import.meta.url));
-const example = (file: string) => here(`../../examples/http/${file}`);
 const exec = promisify(execFile);
 
 type Rows = readonly { readonly key: string; readonly value: string }[];
@@ -55,15 +53,7 @@ describe("the HTTP API of a cluster", function () {
     return events;
   }
 
-  it("serves the examples and a paged list through two splits and two killed gateways (needs Go)", async function () {
-    if (!hasGo()) this.skip();
-    for (const file of ["tour.sh", "tour.py", "update.go", "watch.go"])
-      assert.ok(readFileSync(example(file), "utf8").trimEnd().split("\n").length < 30);
-    // The flags of .ci/install, whose builds have compiled the standard library.
-    for (const name of ["update", "watch"])
-      await exec("go", ["build", "-gcflags=all=-dwarf=false", "-o", folder(name), example(`${name}.go`)], {
-        env: { ...process.env, CGO_ENABLED: "0" },
-      });
+  it("serves the curl example and a paged list through two splits and two killed gateways", async () => {
     let gateway = await launchGateway(pd);
     const balancer = createServer((socket) =>
       pipeline(socket, connect(Number(new URL(gateway.url).port), "127.0.0.1"), socket, () => undefined),
@@ -74,24 +64,14 @@ describe("the HTTP API of a cluster", function () {
         entries: Rows;
         cursor: string;
       };
-    const runExamples = async () => {
+    const runTour = async () => {
       await kv.put("demo/visitors", "me");
-      const outputs = [
-        runExample("bash", example("tour.sh"), url),
-        runExample("python3", example("tour.py"), url),
-        runExample(folder("watch"), url),
-      ];
-      await exec(folder("update"), [url]);
-      await until("all examples watch", async () => outputs.every((events) => events.length > 0), 60_000);
-      assert.deepEqual(
-        String(await kv.get("demo/visitors"))
-          .split(" ")
-          .sort(),
-        ["curl", "go", "me", "python"],
-      );
-      return outputs;
+      const events = runExample("bash", here("../../examples/http/tour.sh"), url);
+      await until("the example watches", async () => events.length > 0, 60_000);
+      assert.equal(String(await kv.get("demo/visitors")), "me curl");
+      return events;
     };
-    const outputs = await runExamples();
+    const events = await runTour();
     const written: string[] = [];
     const write = async () => {
       const value = String(written.length);
@@ -107,15 +87,11 @@ describe("the HTTP API of a cluster", function () {
       await write();
       gateway = await launchGateway(pd);
       assert.deepEqual(valuesOf((await list(`&cursor=${first.cursor}`)).entries, "demo/t"), [first.entries[0]?.value]);
-      for (const events of outputs) {
-        await until("an example has caught up", async () =>
-          valuesOf(events.flat(), "demo/a").includes(written.at(-1)!),
-        );
-        assert.deepEqual(valuesOf(events.flat(), "demo/a"), written);
-        for (const rows of events) assert.deepEqual(valuesOf(rows, "demo/a"), valuesOf(rows, "demo/t"));
-      }
+      await until("the example has caught up", async () => valuesOf(events.flat(), "demo/a").includes(written.at(-1)!));
+      assert.deepEqual(valuesOf(events.flat(), "demo/a"), written);
+      for (const rows of events) assert.deepEqual(valuesOf(rows, "demo/a"), valuesOf(rows, "demo/t"));
     }
-    await runExamples();
+    await runTour();
     assert.equal((await gateway.stop("SIGTERM")).code, 0);
     balancer.close();
   });

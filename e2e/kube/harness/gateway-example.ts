@@ -26,8 +26,11 @@ export async function applyGatewayExample(platform: Lane, team: Lane): Promise<v
   for (const document of [...documents("team.yaml"), ...documents("cluster.yaml")]) {
     const isCluster = document.get("kind") === "RheaCluster";
     if (isCluster) for (const part of ["pd", "stores", "regions"]) document.setIn(["spec", part, "replicas"], 1);
-    if (document.get("kind") === "Pod")
+    if (document.get("kind") === "Pod") {
       for (const [field, value] of Object.entries(container)) document.setIn(["spec", "containers", 0, field], value);
+      document.addIn(["spec", "volumes"], { name: "programs", emptyDir: {} });
+      document.addIn(["spec", "containers", 0, "volumeMounts"], { name: "programs", mountPath: "/programs" });
+    }
     await (isCluster ? platform : team).kubectl(["apply", "-f", "-"], { input: String(document) });
   }
   await platform.rheaCluster("demo").untilReady(180_000);

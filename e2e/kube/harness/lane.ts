@@ -136,7 +136,8 @@ export class Lane {
 
   /** Runs a program in a running pod: no shell, the image has none. */
   exec(pod: string, command: readonly string[], options?: RunOptions): Promise<Ended> {
-    return runProgram("kubectl", ["--namespace", this.namespace, "exec", pod, "--", ...command], options);
+    const stdin = options?.input === undefined ? [] : ["--stdin"];
+    return runProgram("kubectl", ["--namespace", this.namespace, "exec", ...stdin, pod, "--", ...command], options);
   }
 
   logs(pod: string, { tail }: { readonly tail?: number } = {}): Promise<string> {

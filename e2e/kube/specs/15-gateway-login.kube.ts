@@ -1,5 +1,9 @@
 /** A pod in another namespace uses the HTTP API with nothing but its ServiceAccount's token. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { folderPerSuite } from "@rhea/testkit";
+import { go } from "../../harness/clients.js";
+import { inClone } from "../../harness/page.js";
 import { applyGatewayExample, getFromPod, until, useLane } from "../harness/index.js";
 
 const KEY = "billing/config/currency";
@@ -7,10 +11,29 @@ const KEY = "billing/config/currency";
 describe("login to the gateway", () => {
   const lane = useLane({ operator: true });
   const team = useLane({ labels: {} });
+  const folder = folderPerSuite();
 
   it("a pod reads its team's RheaData", async () => {
     await applyGatewayExample(lane, team);
     assert.equal(await getFromPod(lane, team, KEY), "200 EUR");
+  });
+
+  it("the Go client logs in from it with only the address", async () => {
+    await go(["build", "-o", folder("driver"), "."], inClone("e2e/clients/driver"));
+    const save = `fs.writeFileSync("/programs/driver", fs.readFileSync(0, "utf8"), { encoding: "base64", mode: 0o755 })`;
+    const saved = await team.exec("invoices", ["node", "-e", save], {
+      input: readFileSync(folder("driver"), "base64"),
+    });
+    assert.equal(saved.code, 0, saved.err);
+    const call = async (command: object) => {
+      const driver = ["/programs/driver", "", `https://demo-gateway.${lane.namespace}.svc`];
+      const { out, err } = await team.exec("invoices", driver, { input: JSON.stringify(command) });
+      return out + err;
+    };
+    assert.match(await call({ op: "get", key: KEY }), /"value":"EUR"/);
+    assert.match(await call({ op: "put", key: "billing/from-go", value: "1" }), /"result":"v/);
+    assert.equal(await getFromPod(lane, team, "billing/from-go"), "200 1");
+    assert.match(await call({ op: "get", key: "payroll/a" }), /PERMISSION_DENIED/);
   });
 
   it("its token for the API server is refused", async () => {

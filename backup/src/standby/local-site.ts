@@ -84,11 +84,11 @@ export class LocalSite {
     else this.closure = info.restore === null && fence?.mode === FenceMode.FENCE_OPEN ? undefined : "fence";
   }
 
-  /** Lets stores serve that have started closed. With `hasStandby`, they start closed again. */
-  async confirmPrimary(hasStandby: boolean): Promise<void> {
+  /** Lets the stores of a promoted standby serve. They start closed from now on. */
+  async confirmPrimary(): Promise<void> {
     const { featureLevel, primaryCheck } = await this.client.admin.clusterInfo(this.call);
-    const wanted = hasStandby ? PrimaryCheck.CHECK_PASSED : PrimaryCheck.CHECK_NOT_NEEDED;
-    if (featureLevel >= DRILL_LEVEL && primaryCheck !== wanted) await this.calls.confirmPrimary(hasStandby, this.call);
+    if (featureLevel >= DRILL_LEVEL && primaryCheck !== PrimaryCheck.CHECK_PASSED)
+      await this.calls.confirmPrimary(true, this.call);
   }
 
   /** Undefined deletes the record. */

@@ -110,7 +110,7 @@ export async function finishPromotion(site: LocalSite): Promise<void> {
     handover?.timestampsEndMs ?? Math.ceil(Math.max(sinceMs, timestampMs)) + marginMs,
     call,
   );
-  await site.confirmPrimary(true);
+  await site.confirmPrimary();
   await site.update({ role: "Primary", position: undefined, promotedRevision: undefined, divergedPoint: undefined });
 }
 
@@ -133,6 +133,6 @@ export async function openForDrill(site: LocalSite): Promise<void> {
     await client.admin.raiseTimestamps(timestampMs + TIMESTAMP_MARGIN_MS, call);
     await site.update({ promotedRevision: undefined });
   }
-  await site.confirmPrimary(true);
+  await site.confirmPrimary();
   await site.setMode(FenceMode.FENCE_OPEN);
 }

@@ -19,6 +19,7 @@ import { isCopiedIn } from "./foreign-epochs.js";
 import { HANDOVER_POLL_MS } from "./handover.js";
 import { join } from "./join.js";
 import { LocalSite, refusal } from "./local-site.js";
+import { checkPrimary } from "./primary-check.js";
 import { fromLocation, readable, type RoleOptions, type Sites } from "./role-options.js";
 import { MAX_POLL_MS, Roles } from "./roles.js";
 import { NO_SUCCESSOR, UNCHECKED, describeSite, type StandbyStatus } from "./status.js";
@@ -31,7 +32,7 @@ const RECORD_WAIT_MS = 3_000;
 const UNNOTICED =
   "the primary has not noticed this standby yet, so it cannot hand over. If this lasts over a minute, check that its backup agent runs and has version 0.3.0 or later";
 const REPLACED =
-  "a backup agent that started later has asked for another role or location, so this one changes no role: stop one of the two, and restart the other";
+  "a backup agent that started later has asked for another role or location, so this one neither follows nor changes roles: stop one of the two, and restart the other";
 const OTHER_USERS = "the primary has other users or grants than this standby, which keeps its own when it is promoted";
 
 export interface SiteAgentOptions extends AgentOptions, RoleOptions {
@@ -48,6 +49,7 @@ export class SiteAgent {
   #local: { readonly site: LocalSite; readonly roles: Roles } | undefined;
   #sites: readonly SiteRecord[] = [];
   #isLoaded = false;
+  #isReplaced = false;
   #lastStep: Promise<unknown> | undefined;
 
   constructor(options: SiteAgentOptions) {
@@ -144,6 +146,7 @@ export class SiteAgent {
       status = { role: "Primary", reason: "WaitingForStandby", message: NO_SUCCESSOR };
     const failure = this.#failures.summary;
     const consequence = record?.role === "Primary" && closure === "check" ? `; the cluster is ${UNCHECKED}` : "";
+    if (this.#isReplaced) status = { ...status, isAgentReplaced: true };
     return failure === "" ? status : { ...status, reason: "Failed", message: failure + consequence };
   }
 
@@ -185,21 +188,16 @@ export class SiteAgent {
     await site.load();
     this.#isLoaded = true;
     if (site.stored === undefined && this.#options.isStandby !== true) this.#archiver.start();
-    if (!this.#claim.isSuperseded(site.stored?.agent)) return;
+    this.#isReplaced = this.#claim.isSuperseded(site.stored?.agent);
+    if (!this.#isReplaced) return;
     // A primary's backups go on, in case the other agent is gone.
     if (site.stored?.role !== "Primary") this.#archiver.stop();
     throw refusal("OPERATION_REFUSED", REPLACED);
   }
 
-  /** Opens stores that have started closed, unless the location has, or may have, a later epoch. */
   async #confirmIfPrimary(site: LocalSite, sites: Sites): Promise<void> {
-    if (sites instanceof RheaError) return;
-    const unreadable = [...this.#reader.unreadable.keys()];
-    const { clusterId } = site.stored ?? (await site.client.admin.clusterInfo(site.call));
-    const own = site.stored ?? siteOf(sites, clusterId) ?? sites.find(({ groupId }) => groupId === clusterId);
-    if (unreadable.some((id) => id !== clusterId)) return;
-    if (own !== undefined && currentEpoch(bestInformed(own, sites)).clusterId !== clusterId) return;
-    await site.confirmPrimary(sites.some((each) => each.groupId === own?.groupId && each.clusterId !== clusterId));
+    if (!(sites instanceof RheaError))
+      await checkPrimary(site, this.#options, { sites, unreadable: this.#reader.unreadable });
   }
 
   /** Without its first region a cluster cannot be fenced, but PD's gate still keeps clients from the others. */

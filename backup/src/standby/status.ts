@@ -28,6 +28,8 @@ export interface StandbyStatus {
   readonly promotedFromPoint?: string;
   /** The restore point with this cluster's last writes before a forced failover replaced it. */
   readonly divergedPoint?: string;
+  /** An agent that started later has other settings. A restart makes this one the later. */
+  readonly isAgentReplaced?: true;
 }
 
 export const NO_SUCCESSOR = "still serving, because no standby asks to be the primary: turn off --standby on one";

@@ -13,6 +13,8 @@ export type AgentReport = Omit<ClusterBackupStatus, "destination"> & {
   readonly error?: string;
   readonly warning?: string;
   readonly completedRounds?: number;
+  /** It has given way to an agent that started later with other settings. */
+  readonly isReplaced?: true;
   readonly standby?: { readonly status: StandbyStatus; readonly reason: string; readonly message: string };
 };
 
@@ -23,6 +25,7 @@ export function parseAgentReport(body: unknown): AgentReport {
     completedRounds: integerOf(fields["completedRounds"]),
     error: textOf(fields["error"]),
     warning: textOf(fields["warning"]),
+    isReplaced: fieldsOf(fields["standby"])["isAgentReplaced"] === true ? (true as const) : undefined,
     standby: parseStandby(fields["standby"]),
   });
 }

@@ -111,6 +111,37 @@ describe("a simulated primary with a standby", function () {
     assert.equal(await serves(a), true);
   });
 
+  it("does not open on a read of the bucket from before the failover", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    let reads = 0;
+    interceptBucket(a, {
+      list: (prefix, ...rest) => ((reads += Number(prefix === "sites/")), store.list(prefix, ...rest)),
+    });
+    a.agents.overrides = { ...a.agents.overrides, intervalMs: 5_000 };
+    a.agents.restart();
+    await pass(a, 3_000);
+    for (const each of a.stores()) each.crash();
+    const before = reads;
+    await wait(a, () => reads > before);
+    b.agents.restart(FAILOVER);
+    await reports(b, "Serving");
+    for (const each of a.stores()) each.start();
+    while (a.agents.status?.reason !== "Superseded") assert.equal(await serves(a), false);
+  });
+
+  it("stays closed if it returns to an empty location", async () => {
+    const { a, follow } = await start();
+    await follow();
+    a.agents.stop();
+    restart(a);
+    interceptBucket(a, { ...memoryObjectStore(), location: a.repository.store.location });
+    a.agents.restart();
+    await pass(a, 10_000);
+    assert.equal(await serves(a), false);
+    assert.match(a.agents.status?.message ?? "", /--force-open/);
+  });
+
   it("needs no agent for a rolling restart, nor for any start once the standby is retired", async () => {
     const { a, b, store, follow } = await start();
     await follow();
@@ -253,6 +284,7 @@ describe("a simulated standby", function () {
     const fences = new Fences(b);
     assert.equal(await waitFor(b, 3_000, () => fences.findOpenKey() !== undefined), false);
     assert.match(old?.status().standby?.message ?? "", /agent that started later has asked for another role/);
+    assert.equal(old?.status().standby?.isAgentReplaced, true);
   });
 
   it("stops asking for a reverted switchover although the replaced agent runs on", async () => {

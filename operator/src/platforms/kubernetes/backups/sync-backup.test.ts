@@ -97,6 +97,17 @@ describe("spec.backup", () => {
     assert.deepEqual(api.writes, ["delete pods demo-backup"]);
   });
 
+  it("restarts an agent that has given way to a former pod's", async () => {
+    const { api, environment, reconcile } = setUp({ backup });
+    await reconcile();
+    api.edit(RESOURCES.pods, "demo-backup", jobPodStatus());
+    environment.report = { standby: { role: "Primary", reason: "Failed", isAgentReplaced: true } };
+    await reconcile();
+    assert.deepEqual(api.writes, ["delete pods demo-backup"]);
+    await reconcile();
+    assert.deepEqual(api.writes, ["create pods demo-backup"]);
+  });
+
   it("runs one agent that no selector of members matches, and then writes nothing", async () => {
     const { api, reconcile } = setUp({ backup });
     await reconcile();

@@ -62,8 +62,9 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   const polled = agent.kind === "running" ? await pollAgent(context, findJobPod(context, name)) : undefined;
   const isArchiving = spec.backup !== undefined && !followsBackups(gate);
   const lastPoint = isArchiving ? trackLastPoint(context, agent, polled?.report) : undefined;
-  if (desired.suspend && lastPoint !== "pending" && context.plan.mode === "Reconcile")
-    await removePod(context, findJobPod(context, name));
+  // This pod has the spec's settings, so the agent that has replaced it is a former pod's. The next pod starts later.
+  const mustStop = desired.suspend ? lastPoint !== "pending" : polled?.report?.isReplaced === true;
+  if (mustStop && context.plan.mode === "Reconcile") await removePod(context, findJobPod(context, name));
   const { wallMs } = times;
   const current = { spec, gate, agent, report: polled?.report ?? polled?.published, before: live?.standby, wallMs };
   const standby = standbyHealth({ ...current, report: polled?.published, wallMs: polled?.publishedWallMs ?? wallMs });

@@ -54,7 +54,7 @@ export function idleCollector(maxHeapBytes: number): (utilization: number) => bo
  * tenants would wait for them.
  */
 function growingPercent(utilization: number, heapBytes: number): number {
-  return utilization > IDLE_RATIO && heapBytes < MAX_HEAP_BYTES ? 200 : GROWING_PERCENT;
+  return utilization > IDLE_RATIO && heapBytes < MAX_HEAP_BYTES ? 150 : GROWING_PERCENT;
 }
 
 /**

@@ -20,6 +20,7 @@ import type { GroupHost, PeerLocation } from "./group-host.js";
 import { GroupAdmin } from "./members/group-admin.js";
 import { MemberList } from "./members/membership.js";
 import { PeerActivity } from "./messages/peer-activity.js";
+import { SpareFollower } from "./messages/spare-follower.js";
 import { notRunning, closing, leadershipLost, notLeader, withMaybeApplied } from "./node-errors.js";
 import { QuiesceState } from "./quiesce/quiesce-state.js";
 import { ReadyHandler } from "./ready-handler.js";
@@ -51,6 +52,7 @@ export class Group {
   isDirty = false;
   /** Owned by the host's `Quiescer`. */
   readonly quiescence = new QuiesceState<Group>();
+  readonly spareFollower: SpareFollower = new SpareFollower(this);
   readonly outgoingSnapshots = new OutgoingSnapshots();
   readonly #logger: Logger;
   readonly #applier: Applier;
@@ -274,7 +276,8 @@ export class Group {
     this.host.wake(this, fromStore);
     // A forwarded read keeps its original sender, so it does not show which store that peer is on.
     if (message.type !== "readIndex") this.activity.record(message.from, fromStore, this.host.nowMs);
-    if (this.#raw !== undefined && this.campaignPolicy.accepts(this.#raw, message)) this.#raw.step(message);
+    this.spareFollower.onReceive(message);
+    if (this.#raw !== undefined) this.#step(this.#raw, message);
     this.host.markDirty(this);
   }
 
@@ -413,6 +416,12 @@ export class Group {
     this.#release((maybeApplied) => (maybeApplied ? withMaybeApplied(error) : error));
     this.#endRole("this peer failed");
     this.stateMachine.onError?.(error);
+  }
+
+  #step(raw: RawNode, message: Message): void {
+    const overtakes = this.campaignPolicy.shouldOvertake(raw, message, this.confState.voters.length);
+    if (this.campaignPolicy.accepts(raw, message)) raw.step(message);
+    if (overtakes && this.host.mayCampaign(this)) raw.campaign();
   }
 
   #startCore(campaignAtOnce: boolean): void {

@@ -326,6 +326,11 @@ export interface RaftHost {
    * need any.
    */
   isShortOfSpace(groupId: number): boolean;
+  /**
+   * Schedules a Ready cycle, as a proposal or read does. An application that has just scheduled its own callback to
+   * make them can call this, so that they are processed in the event-loop iteration of that callback.
+   */
+  scheduleCycle(): void;
   /** Returns the present statistics. */
   stats(): HostStats;
   /**

@@ -92,7 +92,8 @@ export class HostTransport {
       group.onUnreachable(message.to);
       return;
     }
-    const outbox = isCommitAnnouncement(message) ? links.delayedOutboxOf(storeId) : links.outboxOf(storeId);
+    const mayWait = isCommitAnnouncement(message) || group.spareFollower.onSend(message, loop.nowMs);
+    const outbox = mayWait ? links.delayedOutboxOf(storeId) : links.outboxOf(storeId);
     if (!cycle.isCollecting) loop.schedule();
     const description = isInitialMessage(message, group.activity) ? this.#describe(groupId) : undefined;
     const sender = {

@@ -214,6 +214,10 @@ class Host implements RaftHost, GroupHost<Group> {
     return group !== undefined && this.conditions.isShortOfSpace(group);
   }
 
+  scheduleCycle(): void {
+    this.#loop.schedule();
+  }
+
   stats(): HostStats {
     return {
       groups: this.#groups.size,

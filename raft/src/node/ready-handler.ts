@@ -125,7 +125,9 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
       requests.onInstalled(installed.saved.index);
       staged.end(undefined);
     }
-    this.respond(responses);
+    this.#deliver(responses);
+    // A leader's own append usually commits nothing yet.
+    if (installed !== undefined || group.core.hasReady()) group.host.markDirty(group);
   }
 
   /** Called when the group's `created` record is durable: sends the messages that were held until then. */
@@ -140,11 +142,16 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
   respond(responses: readonly Message[]): void {
     const { group } = this.#deps;
     if (group.core === undefined) return;
+    this.#deliver(responses);
+    group.host.markDirty(group);
+  }
+
+  #deliver(responses: readonly Message[]): void {
+    const { group } = this.#deps;
     for (const message of responses) {
       if (message.to === group.peerId) group.startedCore?.step(message);
       else this.#send(message);
     }
-    group.host.markDirty(group);
   }
 
   /** Detects a change of term, leader or role, and notifies the components that depend on it. */

@@ -7,16 +7,19 @@ type Bound = number | readonly [number];
 
 const COLUMNS = "messages netBytes turns timers promises writes diskBytes fsyncs batches".split(" ") as (keyof Work)[];
 
-/** Over the client and three stores; about 15 % above what was measured. Lower them when the work gets less. */
+/**
+ * Over the client and three stores; about 15 % above what was measured. Lower them when the work gets less. A small
+ * round that closely follows another leaves the spare follower's share to a later batch.
+ */
 // prettier-ignore
 const BOUNDS = {
   //                       messages  netBytes     turns    timers  promises    writes diskBytes    fsyncs   batches
-  "1 put":                [     [6],      680,       13,      [0],      116,      [6],    1_300,      [3],      [0]],
+  "1 put":                [     [4],      450,       10,      [0],       94,      [4],      860,      [2],      [0]],
   "256 puts":             [     [6],  135_000,       14,      [1],      700,      [6],  130_000,      [3],      [0]],
   "256 puts, 24 regions": [      21,  138_000,       31,        4,      815,       14,  138_000,        7,      [0]],
-  "1 get":                [     [6],      270,       12,      [0],       10,      [0],      [0],      [0],      [0]],
-  "256 gets":             [     [6],   38_000,       12,      [1],      600,      [0],      [0],      [0],      [0]],
-  "1 s of puts":          [     720,   70_000,    1_540,      127,   12_200,      715,  180_000,      370,       18],
+  "1 get":                [     [4],      215,        7,      [0],       19,      [0],      [0],      [0],      [0]],
+  "256 gets":             [     [4],   38_000,        7,      [1],      600,      [0],      [0],      [0],      [0]],
+  "1 s of puts":          [     720,   70_000,    1_440,      114,   14_200,      715,  180_000,      360,        7],
 } satisfies Record<string, readonly Bound[]>;
 
 const TICK_MS = 75;

@@ -23,6 +23,15 @@ export class FlushQueue {
     this.#scheduler.nextTurn(() => this.run());
   }
 
+  /**
+   * Runs the scheduled tasks now, and again after the callbacks of promises that have just been resolved. Reads are
+   * served in those, and their replies would otherwise wait for the next iteration.
+   */
+  runWithContinuations(): void {
+    this.run();
+    void Promise.resolve().then(() => this.run());
+  }
+
   /** Runs the scheduled tasks now, which may be early. A task that they schedule waits for the next run. */
   run(): void {
     this.#isScheduled = false;

@@ -120,7 +120,7 @@ export async function openEngine(
     resolveStore: (storeId) => options.resolveStore(storeId),
     storeName: (storeId) => options.storeName?.(storeId),
     onTurnApplied: () => {
-      replies.run();
+      replies.runWithContinuations();
       overlay.scheduleFlush();
     },
     onUnknownPeer: (message) => engine.lifecycle.onUnknownPeer(message),

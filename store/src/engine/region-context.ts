@@ -1,5 +1,5 @@
 /** Builds the `RegionContext`, the only way in which a region's state machine reaches the layers above it. */
-import { EMPTY_BYTES, KeyedQueue } from "@rhea/common";
+import { EMPTY_BYTES, KeyedQueue, type Scheduler } from "@rhea/common";
 import type { RaftHost } from "@rhea/raft";
 import { TrackingBudget } from "../key-tracking/tracking-budget.js";
 import type { ChangeLogs } from "../changelog/change-logs.js";
@@ -45,6 +45,15 @@ export function createRegionContext(
   engine: Engine,
 ): RegionContext {
   const { options, limits, overlay } = parts;
+  const { scheduler } = options.env;
+  // Raft then processes a batch in the event-loop iteration that makes it.
+  const beforeCycle: Scheduler = {
+    setTimer: (delayMs, run) => scheduler.setTimer(delayMs, run),
+    nextTurn: (run) => {
+      scheduler.nextTurn(run);
+      engine.host.scheduleCycle();
+    },
+  };
   return {
     env: options.env,
     storeId: options.storeId,
@@ -53,8 +62,8 @@ export function createRegionContext(
     overlay,
     sample: parts.sample,
     ranges: table.ranges,
-    writeBatcher: new Batcher(options.env.scheduler),
-    readBatcher: new Batcher(options.env.scheduler),
+    writeBatcher: new Batcher(beforeCycle),
+    readBatcher: new Batcher(beforeCycle),
     diskReservations: tasks.diskReservations,
     tombstones: tasks.tombstones,
     pinnedStates: tasks.pinnedStates,

@@ -199,6 +199,7 @@ export class FakeRaft implements RaftConstructors {
       admit: () => undefined,
       waitingGroups: () => [],
       setDiskSpace: () => undefined,
+      scheduleCycle: () => undefined,
       isShortOfSpace: () => false,
       stats: () => partly<HostStats>({}),
       close: async () => {

@@ -73,6 +73,20 @@ export class CampaignPolicy {
     if (raw.isElectionDue()) this.#syncPriorities(raw);
   }
 
+  /**
+   * Whether to campaign as soon as this request is rejected, instead of at the next tick. Of three voters, a candidate
+   * with a shorter log is usually the spare follower of a dead leader, and only this peer can win. Call it before
+   * {@link CampaignPolicy.accepts}.
+   */
+  shouldOvertake(raw: RawNode, { type, index, logTerm }: Message, voters: number): boolean {
+    if (type !== "preVote" || voters !== 3 || this.#hasPriorities || this.#hasOtherCandidate) return false;
+    const { state, lead } = raw.basicStatus();
+    const isLeaderGone =
+      raw.ticksSinceLeader >= this.#host.limits.electionTicks ||
+      (lead === 0 && this.#host.options.readOnly !== "leaseBased");
+    return state === "follower" && isLeaderGone && raw.compareLog(index, logTerm) > 0;
+  }
+
   /** Whether to campaign for a group whose leader's process is gone. */
   shouldCampaign(raw: RawNode): "yes" | "no" | "later" {
     const { state, lead } = raw.basicStatus();

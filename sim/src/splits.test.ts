@@ -148,7 +148,8 @@ describe("load in a store world @slow", function () {
       await sim.queue.runUntil(sim.queue.nowMs + 2_000);
       const [split, ...more] = await splitsUnder(sim, 16, () => sim.random.int(200), write);
       assert.match(String(split?.steps[0]?.splitKey), /^k00(09|10)\d$/);
-      assert.match(split?.reason ?? "", /served [34]\d\d keys\/s on store \d+ for 5 s, 100 allowed/);
+      // Waiting for each call slows the load to about 333 keys a second, and the first of five windows may be partial.
+      assert.match(split?.reason ?? "", /served (2[89]|3\d)\d keys\/s on store \d+ for 5 s, 100 allowed/);
       assert.deepEqual(more, []);
     }));
 

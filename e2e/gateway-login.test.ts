@@ -2,13 +2,16 @@
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { Agent, createServer, request, type RequestOptions, type Server } from "node:https";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { json, text } from "node:stream/consumers";
 import type { TlsFiles } from "@rhea/common";
 import { listenOn, nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
+import { Driver } from "./clients/driver.js";
 import { exportedExpiry, expiryIn } from "./harness/certificate-expiry.js";
+import { PYTHON, go, hasClientTools } from "./harness/clients.js";
 import { startNginx } from "./harness/nginx.js";
+import { inClone } from "./harness/page.js";
 import { responseTo } from "./harness/probes.js";
 import { PROGRAMS, areInstalled, launch, run, until, type Running } from "./harness/process.js";
 import { CLUSTER_ID, PD, TlsCluster } from "./harness/tls-cluster.js";
@@ -18,10 +21,12 @@ const read = (file: string) => readFileSync(file, "utf8");
 const pairOf = ({ certFile, keyFile }: TlsFiles) => ({ cert: read(certFile), key: read(keyFile) });
 
 /** The stand-in for the API server takes the last part for the ServiceAccount's name. */
-function bearer(account: string): RequestOptions {
+function tokenOf(account: string): string {
   const claims = Buffer.from(JSON.stringify({ aud: [AUDIENCE], exp: 2 ** 33 })).toString("base64url");
-  return { headers: { authorization: `Bearer e30.${claims}.${account}` } };
+  return `e30.${claims}.${account}`;
 }
+
+const bearer = (account: string): RequestOptions => ({ headers: { authorization: `Bearer ${tokenOf(account)}` } });
 
 /** A certificate of the user ada and the host kv.example.com, from a new CA. */
 async function fromOtherCa() {
@@ -115,6 +120,27 @@ describe("a gateway under TLS", function () {
         await text(await send("/v1/kv/ada/large", { ...login, maxVersion, method: "PUT" }, value));
         assert.ok((await get({ ...login, maxVersion }, "ada/large")) === `200 ${value}`);
         assert.match(await get(login, "bob/1"), /^403 .*PERMISSION_DENIED/);
+      }
+  });
+
+  it("lets the Go and Python clients log in (needs Go and .ci/install python-client)", async function () {
+    if (!hasClientTools()) this.skip();
+    const { certFile } = await cluster.certificate("client", "ada");
+    const [withCertificate, withToken] = [dirname(certFile), cluster.dataDir("pod")];
+    mkdirSync(withToken);
+    writeFileSync(join(withToken, "ca.crt"), ca);
+    writeFileSync(join(withToken, "token"), tokenOf("ada"));
+    await go(["build", "-o", cluster.dataDir("driver"), "."], inClone("e2e/clients/driver"));
+    for (const command of [[cluster.dataDir("driver")], [PYTHON, inClone("e2e/clients/driver/main.py"), "blocking"]])
+      for (const directory of [withCertificate, withToken]) {
+        const client = new Driver([...command, directory, url], { PYTHONPATH: inClone("clients/python/src") });
+        try {
+          assert.equal((await client.call<{ value: string }>("get", { key: "ada/1" })).value, "ada");
+          await assert.rejects(client.call("put", { key: "bob/1", value: "" }), { code: "PERMISSION_DENIED" });
+          await client.call("sequence", { key: "ada/ids", count: 1 });
+        } finally {
+          client.signal("SIGKILL");
+        }
       }
   });
 

@@ -122,11 +122,11 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
     };
     await withEachClient(async ({ connect, proxy, key }) => {
       const proxies = [proxy, await proxyTo(1)];
-      let writes = 0;
+      let [writes, watches] = [0, 0];
       for (const each of proxies)
         each.fault = ({ method, headers, url = "" }) => {
           if (removesKeys) delete headers["idempotency-key"];
-          if (url.startsWith("/v1/watch")) return writes % 3 === 0 ? undefined : "cut stream";
+          if (url.startsWith("/v1/watch")) return ++watches % 10 === 0 ? undefined : "cut stream";
           return method === "PUT" && ++writes % 20 === 0 ? "drop response" : undefined;
         };
       const client = connect(proxies.map(({ url }) => url));

@@ -31,6 +31,7 @@ export class FaultyProxy {
   /** `server` may be one with TLS. */
   constructor(gateway: () => string, server: Server = createServer()) {
     this.#gateway = gateway;
+    server.keepAliveTimeout = 0; // or closing an idle connection would be a fault that no test has planned
     this.#server = server.on("request", (incoming: IncomingMessage, outgoing: ServerResponse) => {
       this.requests.push(`${incoming.method} ${incoming.url}`);
       this.pending++;

@@ -1,6 +1,7 @@
 """What only Python has. RHEA_URL names a gateway. The scenarios of all clients are in e2e/clients."""
 
 import asyncio
+import gc
 import inspect
 import multiprocessing
 import os
@@ -39,6 +40,15 @@ class BlockingTest(unittest.TestCase):
         child.start()
         child.join()
         self.assertEqual(self.kv.get(self.key).value, b"child")
+
+    def test_ends_its_thread_when_it_is_dropped(self):
+        before, kv = set(threading.enumerate()), Client(URL)
+        kv.get(self.key)
+        (thread,) = (each for each in set(threading.enumerate()) - before if each.name == "rheakv")
+        del kv
+        gc.collect()
+        thread.join(60)
+        self.assertFalse(thread.is_alive())
 
     def test_continues_a_watch_in_a_later_loop(self):
         watch = self.kv.watch(key=self.key)

@@ -75,8 +75,8 @@ export const RETRY_SCENARIOS: Scenarios = {
     const client = connect([`http://${(await freeAddresses(1)).join()}`, proxy.url, gatewayUrl]);
     // A short timeout shortens the wait for the hanging gateway, but a slow machine may need a longer one.
     let timeoutMs = 1_500;
-    const get = () => client.call("get", { key, timeoutMs: (timeoutMs *= 2) }).then(Boolean, () => true);
-    await eventually("a gateway answers", async () => !(await get()));
+    const get = () => client.call("get", { key, timeoutMs: (timeoutMs *= 2) }).catch(String);
+    await eventually("a gateway answers", async () => (await get()) === null);
     const hung = proxy.requests.length;
     await client.call("put", { key, value: "" });
     assert.deepEqual([hung > 0, proxy.requests.length], [true, hung]);

@@ -4,12 +4,13 @@ import asyncio
 import functools
 import os
 import threading
+import weakref
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
-from ._client import AsyncClient, Entries, Update, pages
+from ._client import AsyncClient, Update, pages
 from ._errors import RheaError
 from ._lease import L, LiveKey, Lock, acquire, write_live_key
 from ._request import Request
@@ -18,6 +19,7 @@ from ._watch import AsyncWatch
 
 P = ParamSpec("P")
 T = TypeVar("T")
+U = TypeVar("U")
 
 
 class _Runner:
@@ -38,6 +40,9 @@ class _Runner:
                 self._loop = asyncio.new_event_loop()
                 self._thread = threading.Thread(target=self._loop.run_forever, name="rheakv", daemon=True)
                 self._thread.start()
+                # Also ends the thread of a client that is dropped without being closed.
+                self._stop = weakref.finalize(self, self._loop.call_soon_threadsafe, self._loop.stop)
+                self._stop.atexit = False
             return asyncio.run_coroutine_threadsafe(call, self._loop)
 
     def run(self, call: Coroutine[Any, Any, T]) -> T:
@@ -90,20 +95,26 @@ class _Runner:
             self._is_closed = True
         if loop is not None:
             asyncio.run_coroutine_threadsafe(finish(), loop).result()
-            loop.call_soon_threadsafe(loop.stop)
+            self._stop()
             self._thread.join()
             loop.close()
+
+
+def _converting(
+    method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]], convert: Callable[[_Runner, T], U]
+) -> Callable[Concatenate["Client", P], U]:
+    @functools.wraps(method)
+    def call(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> U:
+        runner = self._runner()
+        return convert(runner, runner.run(method(runner.client, *args, **kwargs)))
+
+    return call
 
 
 def _blocking(
     method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate["Client", P], T]:
-    @functools.wraps(method)
-    def call(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        runner = self._runner()
-        return runner.run(method(runner.client, *args, **kwargs))
-
-    return call
+    return _converting(method, lambda _, result: result)
 
 
 class Watch:
@@ -160,6 +171,8 @@ class Client:
     transaction = _blocking(AsyncClient.transaction)
     list_for_transaction = _blocking(AsyncClient.list_for_transaction)
     holder = _blocking(AsyncClient.holder)
+    watch = _converting(AsyncClient.watch, Watch)
+    list_and_watch = _converting(AsyncClient.list_and_watch, lambda runner, got: (got[0], Watch(runner, got[1])))
 
     def update(self, key: Data, change: Callable[[bytes | None], Data], *, timeout: float | None = None) -> Entry:
         """See AsyncClient.update."""
@@ -184,39 +197,6 @@ class Client:
         request = Request.on_range("kv", prefix, start, end, keysOnly=keys_only, reverse=reverse)
         for entries in runner.iterate(pages(runner.client._gateways, request, timeout)):
             yield from entries
-
-    def list_and_watch(
-        self,
-        prefix: Data = "",
-        *,
-        start: Data = "",
-        end: Data = "",
-        previous: bool = False,
-        timeout: float | None = None,
-    ) -> tuple[Entries, Watch]:
-        """See AsyncClient.list_and_watch."""
-        runner = self._runner()
-        call = runner.client.list_and_watch(prefix, start=start, end=end, previous=previous, timeout=timeout)
-        entries, watch = runner.run(call)
-        return entries, Watch(runner, watch)
-
-    def watch(
-        self,
-        prefix: Data = "",
-        *,
-        key: Data | None = None,
-        start: Data = "",
-        end: Data = "",
-        previous: bool = False,
-        position: str | None = None,
-        timeout: float | None = None,
-    ) -> Watch:
-        """See AsyncClient.watch."""
-        runner = self._runner()
-        call = runner.client.watch(
-            prefix, key=key, start=start, end=end, previous=previous, position=position, timeout=timeout
-        )
-        return Watch(runner, runner.run(call))
 
     @contextmanager
     def keep_alive(

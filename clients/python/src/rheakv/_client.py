@@ -264,7 +264,7 @@ class AsyncClient:
         `ttl` is 0.1 s to 24 hours. If the lock is lost, the block is cancelled and raises LeaseLostError.
 
         By default it waits through any outage. With `wait`, it raises LockHeldError after that time, or fails up to
-        the client's timeout later if no gateway answers.
+        the client's timeout later if no gateway answers. A grant that crosses a cancellation is left to expire.
         """
         async with hold(await acquire(self._gateways, name, ttl, holder, wait)) as lock:
             yield lock

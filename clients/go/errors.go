@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Test for these with [errors.Is].
+// Test for these with [errors.Is]. An error can match several, so test for ErrOutcomeUnknown first.
 var (
 	// ErrOutcomeUnknown means that a write may have been applied, or may still be.
 	ErrOutcomeUnknown = errors.New("rhea: the outcome of the write is unknown")

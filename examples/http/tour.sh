@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # tour.sh URL: appends to demo/visitors without losing a concurrent update, then prints the changes under demo/.
+# It needs curl 7.84, and the key: curl -X PUT -d me $URL/v1/kv/demo/visitors. A line {} is a heartbeat.
 set -eu
 key=$1/v1/kv/demo/visitors status=412 id=
 

@@ -145,7 +145,7 @@ def run_blocking(kv, c):
 
 def serve_blocking(kv):
     """A command that can be cancelled runs on the main thread, where Ctrl-C interrupts it."""
-    commands, threads = queue.Queue(), ThreadPoolExecutor(16)
+    commands, threads = queue.Queue(), ThreadPoolExecutor(64)
     cancelled = threading.Event()
 
     def interrupt(*_):

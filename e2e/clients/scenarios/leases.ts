@@ -37,6 +37,16 @@ export const LEASE_SCENARIOS: Scenarios = {
     assert.equal(String(await scene.kv.get(scene.key)), "another's");
   },
 
+  async "renews a lock while a burst of other calls hangs"({ client, proxy, key }) {
+    proxy.fault = ({ method }) => (method === "GET" ? "hang" : undefined);
+    const task = client.start("lock", { key, ttlMs: 12_000 });
+    await task.event(0);
+    for (let i = 0; i < 40; i++) void client.call("get", { key, timeoutMs: LONG_MS }).catch(() => undefined);
+    await eventually("the calls hang", () => proxy.pending >= 32);
+    const before = proxy.count(RENEWAL);
+    await eventually("it is renewed", () => proxy.count(RENEWAL) > before);
+  },
+
   async "claims a key that is absent, and deletes it on release"({ client, kv, key }) {
     const claim = { key, value: "v", ttlMs: LONG_MS, absent: true };
     const task = client.start("keepAlive", claim);

@@ -39,7 +39,8 @@ Entries = list[Entry]
 class AsyncClient:
     """A client for the tasks of one event loop. All times are in seconds.
 
-    A write that is cancelled may still be applied. To be told, pass `timeout` instead.
+    A write that is cancelled may still be applied. To be told, pass `timeout` instead. Up to 32 calls are sent at
+    once, besides watches, renewals and waits for locks.
     """
 
     def __init__(

@@ -23,6 +23,8 @@ from ._request import AttemptError, Request, Response, uuid7
 IDLE_LIMIT = 30.0
 """Three of a gateway's heartbeats."""
 CONNECT_LIMIT = 5.0
+CONCURRENT_CALLS = 32
+"""httpx's work per request grows with its connections, so a larger burst would only delay renewals."""
 
 logger = logging.getLogger("rheakv")
 
@@ -55,6 +57,7 @@ class Gateways:
         self.timeout = timeout
         self._turn = 0
         self._connections = Connections(credentials_dir)
+        self._slots = asyncio.Semaphore(CONCURRENT_CALLS)
         self._is_closed = False
         self._limits: set[asyncio.Timeout] = set()
 
@@ -105,6 +108,16 @@ class Gateways:
 
     async def send(self, request: Request, deadline: float) -> Response:
         """Sends the request until it has a final answer or the deadline passes."""
+        async with AsyncExitStack() as stack:
+            if not (request.is_renewal or request.wait):
+                try:
+                    async with self._limit(deadline - time.monotonic()):
+                        await stack.enter_async_context(self._slots)
+                except TimeoutError:
+                    raise self._gave_up(None) from None
+            return await self._retry(request, deadline)
+
+    async def _retry(self, request: Request, deadline: float) -> Response:
         needs_key = request.method != "GET" and not request.is_renewal
         limit = attempt_limit(deadline) + request.wait
         last: AttemptError | None = None

@@ -67,7 +67,7 @@ export function refusalOfRead(
   caller: Caller | undefined,
   options: StoreEngineOptions,
 ): RheaError | undefined {
-  if (isPackOfGets(read) && !fitsPack(read))
+  if (isPackOfGets(read) && !hasPackSize(read))
     return new RheaError(
       "INVALID_ARGUMENT",
       `a pack has ${read.keys.length} gets; 1 to ${PACK_LIMITS.calls} are allowed`,
@@ -107,12 +107,12 @@ export function admitCommand(
   return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
 }
 
-const fitsPack = ({ keys }: Read): boolean => keys.length > 0 && keys.length <= PACK_LIMITS.calls;
+const hasPackSize = ({ keys }: Read): boolean => keys.length > 0 && keys.length <= PACK_LIMITS.calls;
 
 /** The calls of a well-formed pack, as their client would have sent them alone. Undefined for anything else. */
 export function callsOf({ id, read, command }: KvOperation): KvOperation[] | undefined {
   if (read !== null) {
-    if (!isPackOfGets(read) || !fitsPack(read)) return undefined;
+    if (!isPackOfGets(read) || !hasPackSize(read)) return undefined;
     return getsOf(read).map((get, at) => ({ id: idInPack(id, at), read: get, command }));
   }
   let pack: Command;

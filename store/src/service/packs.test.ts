@@ -95,6 +95,8 @@ describe("a pack", () => {
       gets(many),
       gets([]),
       puts([]),
+      puts(["", "a"], { expect: bytes("v") }),
+      puts([], { entries: [{}, { key: bytes("a"), ttlMs: 1 }] }),
       puts(["a"], { ttlMs: 1 }),
       puts(["a", "b"], { seq: 4_096 }),
     ])

@@ -5,7 +5,7 @@
  * region checks leadership and epoch only when it starts.
  */
 import { RheaError, TokenBucket } from "@rhea/common";
-import { callsIn, isPackOfPuts } from "@rhea/proto";
+import { isPackOfPuts } from "@rhea/proto";
 import type { Epoch } from "../format/descriptor.js";
 import { needsSpace } from "../region/commands/table.js";
 import { isWellFormedPack, unpackPuts } from "../region/packs.js";
@@ -33,7 +33,8 @@ export class StreamWriter {
     const { writeThrottle } = this.#engine;
     const { command } = pending;
     const bytes = pending.bytes.length;
-    const isSmall = bytes < SMALL_BYTES * callsIn(command);
+    const isSmall =
+      isPackOfPuts(command) && command.entries.every(({ key, value }) => key.length + value.length < SMALL_BYTES);
     if (isSmall || !needsSpace(command) || writeThrottle.admits(region, bytes, this.#allowance)) {
       this.#start(region, pending, epoch);
       return;

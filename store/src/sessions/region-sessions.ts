@@ -186,14 +186,15 @@ export class RegionSessions {
    */
   absorb(
     range: KeyRange,
-    other: { readonly range: KeyRange; readonly sessions: RegionSessions; readonly shiftMs: number },
+    other: { readonly range: KeyRange; readonly sessions: ReadonlySessions; readonly shiftMs: number },
     timestamp: number,
   ): void {
     const { shiftMs } = other;
-    const keys = other.sessions.#keys;
+    const neighbour = other.sessions as RegionSessions;
+    const keys = neighbour.#keys;
     if (keys !== undefined) (this.#keys ??= new IdempotencyKeys()).absorb(keys, shiftMs);
     const own = this.#within(range);
-    const theirs = other.sessions
+    const theirs = neighbour
       .#within(other.range)
       .map((part) => ({ ...part, table: shifted(part.table, shiftMs), since: part.since + shiftMs }));
     const [left, right] = other.range.start < range.start ? [theirs, own] : [own, theirs];

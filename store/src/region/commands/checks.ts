@@ -42,8 +42,26 @@ export function checkEntries(command: Command, kind: string): void {
   }
 }
 
+const PACK_FIELDS: ReadonlySet<string> = new Set([
+  "kind",
+  "clientId",
+  "seq",
+  "lowestOutstanding",
+  "issuedAt",
+  "entries",
+]);
+
+/**
+ * It checks the keys last, because a pack with a bad key is still unpacked, and each put then gets its other fields.
+ */
 export function checkPack(pack: Command): void {
-  if (pack.idempotency !== null) throw new RheaError("INVALID_ARGUMENT", "a pack takes no idempotency key");
+  const isSet = (field: unknown): boolean => (field instanceof Uint8Array ? field.length > 0 : Boolean(field));
+  const hasStrayField =
+    Object.entries(pack).some(([name, field]) => !PACK_FIELDS.has(name) && isSet(field)) ||
+    pack.entries.some(
+      ({ expect, remove, ttlMs, ops, revision }) => expect !== null || remove || ttlMs + ops + revision > 0,
+    );
+  if (hasStrayField) throw new RheaError("INVALID_ARGUMENT", "a pack takes only a session, and keys with their values");
   const bytes = pack.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   if (bytes > PACK_LIMITS.bytes)
     throw new RheaError("BATCH_TOO_LARGE", `a pack has ${bytes} bytes; at most ${PACK_LIMITS.bytes} are allowed`);

@@ -95,7 +95,7 @@ function takeState(
   target.changes.absorb(descriptor, { range: source.descriptor, recording: source.changes.stored(), shiftMs });
   state.sessions.absorb(
     descriptor,
-    { range: source.descriptor, sessions: source.sessions.copy(), shiftMs },
+    { range: source.descriptor, sessions: source.sessions, shiftMs },
     target.time.timestamp,
   );
   state.setFence(mergedFence(target.fence, source.fence));

@@ -115,6 +115,9 @@ async function measureCurrent(scenario: Scenario): Promise<void> {
   current.load = rate;
   await idle(scenario, "settle", settleMs);
   compareP50("after the load / empty", (await idle(scenario, "loaded")).application, empty.application);
+  // Reads make LevelDB compact the tables that the load has left, which slows them until it is done.
+  const reads = { outstanding: OUTSTANDING, seconds: settleMs / 1000 };
+  await scenario.phase("settle under reads", () => scenario.bulk.run({ kind: "get", keys, load: reads }));
   const peaks = await measurePeaks(scenario, keys);
   Object.assign(current, peaks);
   atLeast("gets, all keys / a tenth", peaks.get / peaksAtTenth.get, "x", 0.5);

@@ -21,13 +21,13 @@ export function responseToDuplicate(
   user: number,
   known: Exclude<SessionLookup, { kind: "new" }>,
 ): Uint8Array | RheaError {
-  if (command.idempotency !== null || known.kind === "reused") return responseToKey(region, command, known);
+  if (command.idempotency !== null || known.kind === "reused") return responseToKey(region, command, user, known);
   switch (known.kind) {
     case "duplicate":
       return fromLatin1(known.result);
     case "applied":
       return (
-        region.context.largeResults.get(command) ??
+        region.context.largeResults.get(command, user) ??
         expired(region, command, "was applied, but its result was too large to keep")
       );
     case "acknowledged":
@@ -44,7 +44,12 @@ export function responseToDuplicate(
   }
 }
 
-function responseToKey({ context }: RegionView, command: Command, known: SessionLookup): Uint8Array | RheaError {
+function responseToKey(
+  { context }: RegionView,
+  command: Command,
+  user: number,
+  known: SessionLookup,
+): Uint8Array | RheaError {
   const gone = (why: string): RheaError =>
     new RheaError("IDEMPOTENCY_KEY_EXPIRED", why, { details: { maybeApplied: true } });
   switch (known.kind) {
@@ -56,7 +61,7 @@ function responseToKey({ context }: RegionView, command: Command, known: Session
         "the idempotency key was used for another request, so this one was not applied: use a new key for each request",
       );
     case "applied": {
-      const result = context.largeResults.get(command);
+      const result = context.largeResults.get(command, user);
       if (result !== undefined) return Buffer.concat([result, REPEATED]);
       return gone("an earlier attempt was applied, but its result was too large to keep");
     }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { Command, CommandKind, CommandResult, toBytes, type CommandInit } from "@rhea/proto";
 import { decodeSession } from "../format/session-record.js";
+import { LargeResults } from "./large-results.js";
 import { RegionSessions } from "./region-sessions.js";
 
 const [LEFT, RIGHT] = [
@@ -60,6 +61,12 @@ describe("a region's idempotency keys", () => {
 
   it("are per user", () => assert.equal(having(keyed(1)).lookup(keyed(1), 2).kind, "new"));
 
+  it("share no large result between users", () => {
+    const results = new LargeResults({ monotonicMs: () => 0, wallMs: () => 0 });
+    results.put(keyed(1), 1, DONE);
+    assert.deepEqual([results.get(keyed(1), 1), results.get(keyed(1), 2)], [DONE, undefined]);
+  });
+
   it("record a provisional command only if its condition held", () => {
     const [sessions, provisional] = [new RegionSessions(), keyed(1, {}, { provisional: true })];
     record(sessions, provisional, FAILED);
@@ -106,6 +113,22 @@ describe("a region's idempotency keys", () => {
     restarted.expireIdempotencyKeys(500, 1_500);
     assert.deepEqual(kinds(restarted, keyed(1), keyed(3, { issuedAt: 901 }), native), ["expired", "new", "duplicate"]);
     assert.equal(reloaded(restarted, rows).idempotencyKeys.bytes, 0);
+  });
+
+  it("are stored alike with and without a restart, after a late key has evicted itself @slow", () => {
+    const [steady, large, rows] = [new RegionSessions(), Buffer.alloc(100_000), new Map<string, Buffer>()];
+    for (let id = 1; steady.idempotencyKeys.bytes + 101_000 < 16 << 20; id++)
+      record(steady, keyed(id, { issuedAt: id * 600 }), large);
+    record(steady, keyed(0), large);
+    const [first, second] = [steady, reloaded(steady, rows)].map((sessions) => {
+      const own = new Map(rows);
+      record(sessions, keyed(-1, { issuedAt: 9_000_000 }));
+      reloaded(sessions, own);
+      return createHash("md5")
+        .update(Buffer.concat([...own.values()]))
+        .digest("hex");
+    });
+    assert.equal(first, second);
   });
 
   it("stay within 16 MiB by dropping the oldest keys of the heaviest user, and nothing else @slow", () => {

@@ -12,7 +12,7 @@ const KEEP_MS = 20_000;
 /** A shorter result counts as this size, because it may pin a whole slab of Node's buffer pool. */
 const POOL_BYTES = 8 << 10;
 
-const keyOf = ({ clientId, seq }: CommandIdentity): string => toLatin1(clientId) + String(seq);
+const keyOf = ({ clientId, seq }: CommandIdentity, user: number): string => `${toLatin1(clientId)}${seq}/${user}`;
 const weightOf = (result: Uint8Array): number => Math.max(result.length, POOL_BYTES);
 
 export class LargeResults {
@@ -29,12 +29,12 @@ export class LargeResults {
     return this.#bytes;
   }
 
-  get(command: CommandIdentity): Uint8Array | undefined {
-    return this.#results.get(keyOf(command))?.result;
+  get(command: CommandIdentity, user: number): Uint8Array | undefined {
+    return this.#results.get(keyOf(command, user))?.result;
   }
 
-  put(command: CommandIdentity, result: Uint8Array): void {
-    const key = keyOf(command);
+  put(command: CommandIdentity, user: number, result: Uint8Array): void {
+    const key = keyOf(command, user);
     if (this.#results.has(key)) return;
     this.#results.set(key, { result, untilMs: this.#clock.monotonicMs() + KEEP_MS });
     this.#bytes += weightOf(result);

@@ -315,10 +315,10 @@ export class SessionTable {
     const sessions = isLru ? byUse : [...byUse].sort((a, b) => a[1].newestIssuedAt - b[1].newestIssuedAt);
     for (const [clientId, session] of sessions) {
       if (session.user !== heaviest?.[0]) continue;
-      if (left-- === 0 || (isLru && session.lruRank === this.#lastUse) || this.#bytes <= (TABLE_BYTES * 63) / 64)
-        return;
+      if (left-- === 0 || (isLru && session.lruRank === this.#lastUse) || this.#bytes <= (TABLE_BYTES * 63) / 64) break;
       this.#drop(clientId, session, timestamp);
     }
+    if (!isLru) this.#lastUse = [...byUse.values()].at(-1)?.lruRank ?? 0;
   }
 
   /** Reassigns a session whose client now presents another user's certificate. */

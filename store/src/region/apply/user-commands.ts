@@ -258,7 +258,7 @@ function recordResult(
   const { excessRewriteBytes } = sessions;
   const bytes = result === APPLIED ? encodeApplied(revision) : encodeResult({ ...result, revision });
   if (command.clientId.length > 0 && !sessions.record(command, bytes, entryCommand, region.time.timestamp))
-    region.context.largeResults.put(command, bytes);
+    region.context.largeResults.put(command, entryCommand.user, bytes);
   if (sessions.excessRewriteBytes > excessRewriteBytes)
     region.context.rewrites.spend(entryCommand.user, sessions.excessRewriteBytes - excessRewriteBytes);
   if (command.kind === CommandKind.CMD_INVOKE) region.context.onInvoked(command);

@@ -80,9 +80,11 @@ func New(config Config) (*Client, error) {
 }
 
 // Close ends all calls, watches and leases with [ErrClosed]. Locks and keys that it kept alive are left to expire.
-func (c *Client) Close() {
+// Its error is always nil.
+func (c *Client) Close() error {
 	c.close(ErrClosed)
 	c.http.CloseIdleConnections()
+	return nil
 }
 
 // untilClosed returns a context that also ends with the client.

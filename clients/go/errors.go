@@ -87,6 +87,12 @@ func interrupted(ctx context.Context, last *Error) *Error {
 	cause := context.Cause(ctx)
 	result := newError("CANCELLED", cause.Error())
 	result.cause = errors.Join(ctx.Err(), cause)
+	// The outcome of another call, with which an errgroup may have cancelled this one, must not pass for its own.
+	for _, outcome := range []error{ErrOutcomeUnknown, ErrUnavailable, ErrNotFound, ErrConditionFailed, ErrCompacted, ErrLockHeld} {
+		if errors.Is(cause, outcome) {
+			result.cause = ctx.Err()
+		}
+	}
 	if ctx.Err() == context.DeadlineExceeded {
 		result.Code, result.temporary = "UNAVAILABLE", true
 	}

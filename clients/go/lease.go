@@ -161,7 +161,7 @@ func (c *Client) KeepAlive(ctx context.Context, key string, value []byte, ttl ti
 		return nil
 	}
 	if err := lease.start(ctx); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: key %q was written, but could not be renewed: %w", ErrOutcomeUnknown, key, err)
 	}
 	return &LiveKey{lease, written.version()}, nil
 }

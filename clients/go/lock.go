@@ -36,7 +36,7 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 	defer cancel()
 	for {
 		// A grant can expire while its response is being retried.
-		if lock, err := c.acquire(ctx, name, ttl, 0, options); !errors.Is(err, ErrLeaseLost) {
+		if lock, err := c.acquire(ctx, name, ttl, 0, options); ctx.Err() != nil || !errors.Is(err, ErrLeaseLost) {
 			return lock, err
 		}
 	}
@@ -62,7 +62,7 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, optio
 			return nil, held
 		case errors.Is(err, ErrLockHeld):
 			wait = lockWait
-		case errors.Is(err, ErrLeaseLost):
+		case ctx.Err() == nil && errors.Is(err, ErrLeaseLost):
 		case ctx.Err() == nil && errors.Is(err, ErrUnavailable):
 			c.logger.Warn("rhea: still waiting for a lock", "lock", name, "error", err)
 		default:

@@ -127,9 +127,13 @@ class Watch:
 
     def __iter__(self) -> Generator[list[Change]]:
         self._watch.position = self.position  # an interrupt may have dropped changes on their way to this thread
-        for changes in self._runner.iterate(self._watch.__aiter__()):
-            self.position = self._watch.position
-            yield changes
+        try:
+            for changes in self._runner.iterate(self._watch.__aiter__()):
+                self.position = self._watch.position
+                yield changes
+        except RheaError:
+            self.position = self._watch.position  # it also advances without changes
+            raise
 
 
 class Client:

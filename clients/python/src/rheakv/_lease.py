@@ -54,7 +54,7 @@ class Lease(ABC):
             return not self._ended.is_set()
 
     def wait_lost(self, timeout: float | None = None) -> bool:
-        """Blocks until the lease is lost or released, and returns False if the timeout passes first."""
+        """Blocks the thread until the lease is lost or released, and returns False if the timeout passes first."""
         deadline = math.inf if timeout is None else time.monotonic() + timeout
         while self.held and time.monotonic() < deadline:
             self._ended.wait(min(deadline, self._valid_until) - time.monotonic())
@@ -123,8 +123,10 @@ class Lease(ABC):
             self._renewing.cancel()
             self._renewing = None
         try:
-            # Waiting much beyond the expiry gains nothing.
-            await self._remove(min(max(self._valid_until, time.monotonic() + 1), self._gateways.deadline(None)))
+            # Waiting much beyond the expiry gains nothing, and a cancelled task must end soon.
+            task = asyncio.current_task()
+            expiry = 0 if task is not None and task.cancelling() else self._valid_until
+            await self._remove(min(max(expiry, time.monotonic() + 1), self._gateways.deadline(None)))
         except LeaseLostError as error:
             return self._loss or error
         except RheaError as error:
@@ -188,7 +190,10 @@ async def write_live_key(
     request = Request.on_key("PUT", "kv", key, ttlMs=to_ms(ttl)).only_if(None, if_absent)
     request.body = to_bytes(value)
     live = LiveKey(gateways, key, ttl, await gateways.send(request, deadline))
-    await live._refresh(deadline)
+    try:
+        await live._refresh(deadline)
+    except RheaError as error:
+        raise OutcomeUnknownError(error.code, f"{key!r} was written, but not renewed: {error.detail}") from error
     return live
 
 

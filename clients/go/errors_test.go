@@ -1,0 +1,58 @@
+package rhea
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+)
+
+func serve(t *testing.T, handler http.HandlerFunc) *Client {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	kv, err := New(Config{Endpoints: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { kv.Close() })
+	return kv
+}
+
+func TestTheCauseOfACancellationIsNotTheOutcomeOfACall(t *testing.T) {
+	kv := serve(t, http.NotFound)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(newError("NOT_FOUND", "of another call"))
+	if _, err := kv.Get(ctx, "k"); errors.Is(err, ErrNotFound) || !errors.Is(err, context.Canceled) {
+		t.Errorf("Get: %v", err)
+	}
+}
+
+func TestALockIsNotRetriedUnderALostLease(t *testing.T) {
+	kv := serve(t, http.NotFound)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(ErrLeaseLost)
+	if _, err := kv.TryLock(ctx, "l", time.Second); !errors.Is(err, ErrLeaseLost) {
+		t.Errorf("TryLock: %v", err)
+	}
+	if _, err := kv.Lock(ctx, "l", time.Second); !errors.Is(err, ErrLeaseLost) {
+		t.Errorf("Lock: %v", err)
+	}
+}
+
+func TestKeepAliveDoesNotDenyItsWriteIfTheFirstRenewalFails(t *testing.T) {
+	const ttl = 100 * time.Millisecond
+	kv := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == "PUT" && strings.HasPrefix(r.URL.Path, "/v1/kv/") {
+			<-time.After(ttl) // a response this late makes the client renew first
+			w.Header().Set("ETag", `"v"`)
+			return
+		}
+		http.Error(w, `{"code":"PERMISSION_DENIED","status":403}`, http.StatusForbidden)
+	})
+	if _, err := kv.KeepAlive(t.Context(), "k", nil, ttl); !errors.Is(err, ErrOutcomeUnknown) {
+		t.Errorf("KeepAlive: %v", err)
+	}
+}

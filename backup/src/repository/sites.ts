@@ -73,7 +73,7 @@ export interface SiteRecord {
   /** Set until a new standby has been found empty behind its fences. */
   readonly isJoining?: boolean | undefined;
   readonly position?: Position | undefined;
-  /** Set from a forced failover until a location has its epoch. */
+  /** Set from a forced failover until a location that the former primary has used has its epoch. */
   readonly isUnannounced?: boolean | undefined;
   /** Where it last found its group at work. A failover without the location is only for this one. */
   readonly location?: string | undefined;
@@ -131,7 +131,7 @@ export function bestInformed(own: SiteRecord, sites: readonly SiteRecord[]): Sit
 export async function putSiteObject(
   { store, codec }: Repository,
   { clusterId, generation }: { readonly clusterId: number; readonly generation: number },
-  kind: "record" | "locks",
+  kind: "record" | "locks" | "probe",
   content: Buffer,
 ): Promise<string> {
   const prefix = `sites/${clusterId}/${kind}-`;

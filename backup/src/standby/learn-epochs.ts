@@ -29,7 +29,7 @@ export async function learnEpochs(member: Member, read: Sites): Promise<void> {
   const sites = all.filter((each) => !(isPrimary && wantsPrimary && isCopiedIn(each, all, location)));
   const { record } = site;
   if (sites.length > 0 && record.location !== location && (isPrimary || record.location === undefined))
-    await site.update({ location });
+    await site.update({ location, isUnannounced: undefined });
   const { epochs } = bestInformed(record, sites);
   if (epochs !== record.epochs && (record.role === "Primary" || record.role === "Promoting"))
     await site.update({ epochs, wantsPrimary, role: "Fenced", ...NOT_LEADING });

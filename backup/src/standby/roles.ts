@@ -9,6 +9,7 @@ import { isMissing } from "../repository/read-blocks.js";
 import { bestInformed, currentEpoch, type ArchiveHead, type SiteReader, type SiteRecord } from "../repository/sites.js";
 import type { Archiver } from "./archiver.js";
 import { Follower, positionAt } from "./follower.js";
+import { hasOtherMembers } from "./foreign-epochs.js";
 import { HANDOVER_LIMIT_MS, HANDOVER_POLL_MS, asksForPromotion, handOver, isCaughtUp } from "./handover.js";
 import { finishJoining } from "./join.js";
 import { NOT_LEADING, learnEpochs } from "./learn-epochs.js";
@@ -34,7 +35,7 @@ const LATE_OBJECT_MS = 60_000;
 /** How often a member of a group reads the location, at least. */
 export const MAX_POLL_MS = 2_500;
 /** A primary that is alive gets this long to notice a forced failover and close, before its successor opens. */
-const NOTICE_MS = 2 * MAX_POLL_MS;
+export const NOTICE_MS = 2 * MAX_POLL_MS;
 
 export class Roles {
   readonly follower: Follower;
@@ -140,7 +141,12 @@ export class Roles {
     const published = readable(sites).find(({ clusterId }) => clusterId === record.clusterId);
     if (published === undefined || summaryOf(published) !== summaryOf(record))
       await fromLocation(this.#options, this.#site.publish(this.#options.repository));
-    if (record.isUnannounced === true) await this.#site.update({ isUnannounced: undefined });
+    if (record.isUnannounced !== true) return;
+    const isAnnounced = await fromLocation(
+      this.#options,
+      hasOtherMembers(this.#options.repository, record, readable(sites)),
+    );
+    if (isAnnounced) await this.#site.update({ isUnannounced: undefined });
   }
 
   async #asFenced(sites: Sites): Promise<void> {

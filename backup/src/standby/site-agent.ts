@@ -19,7 +19,7 @@ import { isCopiedIn } from "./foreign-epochs.js";
 import { HANDOVER_POLL_MS } from "./handover.js";
 import { join } from "./join.js";
 import { LocalSite, refusal } from "./local-site.js";
-import { checkPrimary } from "./primary-check.js";
+import { PrimaryChecker } from "./primary-check.js";
 import { fromLocation, readable, type RoleOptions, type Sites } from "./role-options.js";
 import { MAX_POLL_MS, Roles } from "./roles.js";
 import { NO_SUCCESSOR, UNCHECKED, describeSite, type StandbyStatus } from "./status.js";
@@ -46,6 +46,7 @@ export class SiteAgent {
   readonly #reader: SiteReader;
   readonly #failures: TaskFailures;
   readonly #claim: AgentClaim;
+  readonly #checker: PrimaryChecker;
   #local: { readonly site: LocalSite; readonly roles: Roles } | undefined;
   #sites: readonly SiteRecord[] = [];
   #isLoaded = false;
@@ -55,6 +56,7 @@ export class SiteAgent {
   constructor(options: SiteAgentOptions) {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
     this.#reader = new SiteReader(this.#options.repository);
+    this.#checker = new PrimaryChecker(this.#options);
     this.#failures = new TaskFailures(options.env, options.signal);
     const { isStandby = false, isDrill = false, failoverFromEpoch = 0 } = options;
     const settings = [isStandby, isDrill, failoverFromEpoch, options.repository.store.location];
@@ -196,8 +198,7 @@ export class SiteAgent {
   }
 
   async #confirmIfPrimary(site: LocalSite, sites: Sites): Promise<void> {
-    if (!(sites instanceof RheaError))
-      await checkPrimary(site, this.#options, { sites, unreadable: this.#reader.unreadable });
+    if (!(sites instanceof RheaError)) await this.#checker.check(site, { sites, unreadable: this.#reader.unreadable });
   }
 
   /** Without its first region a cluster cannot be fenced, but PD's gate still keeps clients from the others. */

@@ -35,7 +35,7 @@ export interface StandbyStatus {
 export const NO_SUCCESSOR = "still serving, because no standby asks to be the primary: turn off --standby on one";
 
 export const UNCHECKED =
-  "closed since its start, until the backup agent has read in the location that no failover has replaced it. If that is impossible and you are sure, run rheactl standby --force-open";
+  "closed since its start, until the backup agent can write to the location, and has read there that no failover has replaced it. If that is impossible and you are sure, run rheactl standby --force-open";
 
 const CLOSED: Readonly<Record<Closure, [StandbyStatus["reason"], string]>> = {
   fence: ["SwitchingOver", "closed for a change of roles, which only the backup agent can finish or cancel"],
@@ -57,6 +57,11 @@ function explain(
     const advice = "to discard the drill's writes and follow again, turn off --drill";
     return ["Drill", `open for a drill, so cluster ${clusterId} has no standby here: ${advice}`];
   }
+  if (role === "Primary" && wantsPrimary && record.isUnannounced === true)
+    return [
+      "Serving",
+      `the primary of epoch ${epoch}, which the former primary's location does not show yet: keep that cluster stopped`,
+    ];
   if (role === "Primary")
     return wantsPrimary ? ["Serving", `the primary of epoch ${epoch}`] : ["WaitingForStandby", NO_SUCCESSOR];
   if (role === "Fenced" && !wantsPrimary)

@@ -88,6 +88,40 @@ describe("a simulated primary with a standby", function () {
     assert.match(a.agents.status?.message ?? "", /--force-open/);
   });
 
+  it("stays closed while the bucket is too full to show a failover, and is then fenced", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    let isFull = true;
+    for (const site of [a, b])
+      interceptBucket(site, {
+        put: (name, body) => (isFull ? Promise.reject(new RheaError("DISK_FULL", "full")) : store.put(name, body)),
+      });
+    destroy(a);
+    b.agents.restart(FAILOVER);
+    await wait(b, () => b.agents.status?.role === "Primary");
+    restart(a);
+    a.agents.restart();
+    await pass(a, 6_000);
+    assert.equal(await serves(a), false);
+    isFull = false;
+    while (a.agents.status?.reason !== "Superseded") assert.equal(await serves(a), false);
+  });
+
+  it("is fenced by a failover during which the location was empty, once that is back @long", async () => {
+    const { a, b, store, follow } = await start();
+    await follow();
+    destroy(a);
+    interceptBucket(b, { ...memoryObjectStore(), location: store.location });
+    b.agents.restart(FAILOVER);
+    await says(b, /keep that cluster stopped/);
+    interceptBucket(b, store);
+    b.agents.restart(FAILOVER);
+    await says(b, /^the primary of epoch 2$/);
+    restart(a);
+    a.agents.restart();
+    await reports(a, "Superseded");
+  });
+
   it("needs no agent for a rolling restart, nor for any start once the standby is retired", async () => {
     const { a, b, store, follow } = await start();
     await follow();

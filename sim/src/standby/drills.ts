@@ -2,7 +2,7 @@
 import { memoryObjectStore, type ObjectStore } from "@rhea/backup";
 import { ETCD, callEtcd, readSite } from "./contents.js";
 import { runFaults } from "./faults.js";
-import { follow, reach } from "./role-changes.js";
+import { follow, reach, readEpoch } from "./role-changes.js";
 import { Timeline, fail, type SiteClients } from "./site-clients.js";
 import { untilStatus, type Site, type Sites } from "./sites.js";
 
@@ -37,6 +37,7 @@ export async function beginDrill(sites: Sites, clients: SiteClients, isImprovise
   const [primary, standby] = sites;
   const { agents, random, client, until, repository, clusterId } = standby;
   await untilStatus(standby, "Standby", "Following");
+  const epoch = await readEpoch(standby);
   clients.stopWriters(standby);
   await runFaults(sites, random.between(50, 600));
   clients.setTimeline(standby, Object.assign(new Timeline(), { isDrill: true, mayOverlap: true }));
@@ -44,9 +45,7 @@ export async function beginDrill(sites: Sites, clients: SiteClients, isImprovise
   const before = await ownHeads();
   agents.aim(random.between(1, 3));
   if (isImprovised) await useCopy(standby, random.pick(["copy", repository.store.location]));
-  agents.restart(
-    isImprovised ? { isStandby: false, failoverFromEpoch: agents.status?.epoch } : { isStandby: true, isDrill: true },
-  );
+  agents.restart(isImprovised ? { isStandby: false, failoverFromEpoch: epoch } : { isStandby: true, isDrill: true });
   await (isImprovised ? reach(sites, standby, "Primary", "Serving") : reach(sites, standby, "Drill", "Drill"));
   fail(standby, clients.bank.checkSnapshot(await readSite(standby)));
 

@@ -21,6 +21,13 @@ function edit({ agents, logger }: Site, isStandby: boolean, failoverFromEpoch?: 
   agents.restart({ isStandby, failoverFromEpoch });
 }
 
+/** An agent that has just been hit by a fault has no status yet. */
+export async function readEpoch({ agents, until }: Site): Promise<number | undefined> {
+  if (agents.status?.epoch === undefined)
+    await until("the agent reports no epoch", () => (agents.status?.epoch === undefined ? "no status" : ""));
+  return agents.status?.epoch;
+}
+
 /** Makes the second site follow the first. */
 export async function follow(sites: Sites): Promise<void> {
   const [, standby] = sites;
@@ -98,7 +105,7 @@ export async function failOver(sites: Sites, clients: SiteClients): Promise<void
       ? ""
       : "a store does not know",
   );
-  const epoch = to.agents.status?.epoch;
+  const epoch = await readEpoch(to);
   const diverged = clients.timelineOf(from);
   const bringBack = loseSite(from, diverged);
   // Its keys must stay as they are until they have been compared with the point.

@@ -42,7 +42,8 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 	}
 }
 
-// Lock waits for a lock, through any outage, and renews it until it is released. The TTL is 100 ms to 24 hours.
+// Lock waits for a lock, also while the cluster is unavailable, and renews it until it is released. The TTL is 100 ms
+// to 24 hours.
 //
 // ctx applies only to the wait. If it ends while another holds the lock, the error is also [ErrLockHeld]. A grant
 // that was on its way at that moment is left to expire.

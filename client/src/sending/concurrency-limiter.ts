@@ -41,7 +41,7 @@ export class StoreLoad {
     this.#limitedUntilMs = nowMs + COOLDOWN_MS;
     return (this.#error ??= new RheaError(
       "SERVER_BUSY",
-      `calls arrive faster than store ${this.#storeId} serves them, and ${this.outstanding} are outstanding: retry later, or await some first`,
+      `calls arrive faster than ${this.#storeId === 0 ? "their region" : `store ${this.#storeId}`} serves them, and ${this.outstanding} are outstanding: retry later, or await some first`,
       { details: { maybeApplied: false, retryAfterMs: TARGET_LATENCY_MS } },
     ));
   }

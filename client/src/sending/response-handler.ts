@@ -20,6 +20,8 @@ import { classifyError, classifyReadError, isAmbiguous } from "./retry-policy.js
 export const MAX_BACKOFF_MS = 100;
 /** Backoff cap for a busy store that gives no `retryAfterMs`. */
 const MAX_BUSY_BACKOFF_MS = 1_000;
+/** An HTTP client with an idempotency key gives each attempt little time, and must still learn of a full disk. */
+const KEYED_DISK_FULL_ATTEMPTS = 3;
 
 interface Dependencies {
   readonly clock: Clock;
@@ -108,7 +110,9 @@ export class ResponseHandler {
         this.#deps.backOff(operation, MAX_BUSY_BACKOFF_MS, error.details.retryAfterMs ?? 0);
         return;
       case "full":
-        this.#deps.backOff(operation, MAX_BACKOFF_MS, error.details.retryAfterMs ?? 0);
+        if (operation.idempotency !== undefined && operation.attempts >= KEYED_DISK_FULL_ATTEMPTS)
+          this.#deps.reject(operation, error);
+        else this.#deps.backOff(operation, MAX_BACKOFF_MS, error.details.retryAfterMs ?? 0);
         return;
       case "again":
         this.#deps.backOff(operation, MAX_BACKOFF_MS, 0);

@@ -7,6 +7,7 @@ import { createSimContext } from "../world/context.js";
 import { isConverged } from "../world/invariants.js";
 import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
+import { wireError } from "./testing/fault-proxy.js";
 import { makeSimulation } from "./testing/simulation.js";
 
 const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };
@@ -115,6 +116,15 @@ describe("a request with an idempotency key", function () {
     // A leader that has not learned of the level yet.
     const options: IdempotentOptions = { [IDEMPOTENCY]: key, timeoutMs: 500 };
     await assert.rejects(time.finish(client.getSequence("a", 1, options)), { code: "VERSION_UNSUPPORTED" });
+  });
+
+  it("learns of a full disk long before its deadline", async () => {
+    const { client, proxy, time } = await makeSimulation();
+    proxy.intercept = () => wireError("DISK_FULL", { retryAfterMs: 250 });
+    const key = { id: Buffer.alloc(16), issuedAt: 1, fingerprint: Buffer.alloc(8) };
+    const [options, sinceMs]: [IdempotentOptions, number] = [{ [IDEMPOTENCY]: key, timeoutMs: 10_000 }, time.nowMs];
+    await assert.rejects(time.finish(client.put("a", "1", options)), { code: "DISK_FULL" });
+    assert.ok(time.nowMs - sinceMs < 1_000);
   });
 
   it("is refused, and not applied again, once the stores have dropped it @slow", async () => {

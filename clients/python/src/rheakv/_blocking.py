@@ -65,10 +65,11 @@ class _Runner:
         try:
             while found := self.run(step()):
                 yield found[0]
-        finally:
+        except BaseException:
             # Not waited for, because the garbage collector may run this on any thread.
             with suppress(RheaError):
                 self._submit(stop())
+            raise
 
     @contextmanager
     def hold(self, lease: L) -> Iterator[L]:

@@ -25,6 +25,8 @@ TRUSTED = 0.95
 """Leaves 5% of a TTL for clocks that run at different rates."""
 LOCK_WAIT = 20.0
 """How long one request waits in a lock's queue."""
+RELEASE_LIMIT = 5.0
+"""How long the end of a block, as after Ctrl-C, waits for an unavailable cluster."""
 
 
 class Lease(ABC):
@@ -126,7 +128,8 @@ class Lease(ABC):
             # Waiting much beyond the expiry gains nothing, and a cancelled task must end soon.
             task = asyncio.current_task()
             expiry = 0 if task is not None and task.cancelling() else self._valid_until
-            await self._remove(min(max(expiry, time.monotonic() + 1), self._gateways.deadline(None)))
+            seconds = min(max(expiry - time.monotonic(), 1), RELEASE_LIMIT, self._gateways.timeout)
+            await self._remove(time.monotonic() + seconds)
         except LeaseLostError as error:
             return self._loss or error
         except RheaError as error:

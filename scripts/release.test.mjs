@@ -17,7 +17,7 @@ describe("release versions", () => {
   it("are refused with every place that differs", () => {
     const versions = declaredVersions(ROOT).map(({ place }) => ({
       place,
-      version: /^client|Chart/.test(place) ? "1.0.0" : "2.0.0",
+      version: /^client\/|Chart/.test(place) ? "1.0.0" : "2.0.0",
     }));
     assert.throws(() => commonVersion(versions), {
       message:

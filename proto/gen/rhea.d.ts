@@ -3087,6 +3087,7 @@ export interface PdBootstrapRecord {
   restore: PdRestore | null;
   restoredFrom: string;
   gateGeneration: number;
+  hasStandby: boolean;
 }
 export interface PdBootstrapRecordInit {
   readonly clusterId?: number | undefined;
@@ -3095,6 +3096,7 @@ export interface PdBootstrapRecordInit {
   readonly restore?: PdRestoreInit | null | undefined;
   readonly restoredFrom?: string | undefined;
   readonly gateGeneration?: number | undefined;
+  readonly hasStandby?: boolean | undefined;
 }
 export declare const PdBootstrapRecord: MessageCodec<PdBootstrapRecord, PdBootstrapRecordInit>;
 export interface PdIdWindow {

@@ -5714,6 +5714,7 @@ function readPdBootstrapRecord(r) {
   let $restore = null;
   let $restoredFrom = "";
   let $gateGeneration = 0;
+  let $hasStandby = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -5723,18 +5724,20 @@ function readPdBootstrapRecord(r) {
       case 34: { const end = r.enter(); $restore = readPdRestore(r); r.leave(end); break; }
       case 42: $restoredFrom = r.stringVerify(); break;
       case 48: $gateGeneration = r.uint64(); break;
+      case 56: $hasStandby = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration };
+  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration, hasStandby: $hasStandby };
 }
-function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration }, w = new Writer()) {
+function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration, hasStandby: $hasStandby }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($firstRegion != null) writeRegion($firstRegion, w.uint32(18).fork()).ldelim();
   if ($createdAt != null && $createdAt !== 0) w.uint32(24).uint64($createdAt);
   if ($restore != null) writePdRestore($restore, w.uint32(34).fork()).ldelim();
   if ($restoredFrom != null && $restoredFrom !== "") w.uint32(42).string($restoredFrom);
   if ($gateGeneration != null && $gateGeneration !== 0) w.uint32(48).uint64($gateGeneration);
+  if ($hasStandby != null && $hasStandby !== false) w.uint32(56).bool($hasStandby);
   return w;
 }
 export const PdBootstrapRecord = { encode: writePdBootstrapRecord, decode: (bytes) => readPdBootstrapRecord(readerOf(bytes)) };

@@ -33,15 +33,22 @@ interface Dependencies {
 export class RestoreGate {
   readonly #pd: Dependencies;
   #state: RestoreState = { restore: null, restoredFrom: "" };
+  #hasStandby: boolean;
   readonly #changes = new TaskQueue();
 
-  constructor(pd: Dependencies, persisted: RestoreState | undefined) {
+  constructor(pd: Dependencies, persisted: PdBootstrapRecord | undefined) {
     this.#pd = pd;
+    this.#hasStandby = persisted?.hasStandby ?? false;
     if (persisted !== undefined) this.publish(persisted);
   }
 
   get state(): RestoreState {
     return this.#state;
+  }
+
+  /** Whether the stores start closed. Unlike their primary check, it is known while none of them is connected. */
+  get hasStandby(): boolean {
+    return this.#hasStandby;
   }
 
   /** What callers see. Stores that await their primary check close the cluster as a standby's gate does. */
@@ -63,14 +70,9 @@ export class RestoreGate {
       const level = this.#pd.featureLevel();
       if ((request.hasStandby !== null || request.isDrill) && level < DRILL_LEVEL)
         throw new RheaError("VERSION_UNSUPPORTED", needsLevel("this change of a standby's gate", DRILL_LEVEL, level));
-      if (request.hasStandby !== null) {
-        const { CHECK_PASSED, CHECK_NOT_NEEDED } = PrimaryCheck;
-        this.#pd.sessions.broadcastPrimaryCheck(request.hasStandby ? CHECK_PASSED : CHECK_NOT_NEEDED);
-        return;
-      }
-      const record = await this.#pd.records.readBootstrap();
-      if (record === undefined) throw new RheaError("SERVER_BUSY", "the cluster has no store yet: retry");
-      const { end, generation } = request;
+      const { end, generation, hasStandby } = request;
+      if (hasStandby !== null) return this.#confirmPrimary(hasStandby);
+      const record = await this.#readRecord();
       if (end && generation > 0 && generation < record.gateGeneration) {
         const why = `the gate is at generation ${record.gateGeneration}, not ${generation}`;
         throw new RheaError("OPERATION_REFUSED", `${why}: is another backup agent running?`);
@@ -83,6 +85,20 @@ export class RestoreGate {
       });
       this.publish(state);
     });
+  }
+
+  async #confirmPrimary(hasStandby: boolean): Promise<void> {
+    if (hasStandby !== this.#hasStandby) {
+      await this.#pd.records.saveBootstrap({ ...(await this.#readRecord()), hasStandby });
+      this.#hasStandby = hasStandby;
+    }
+    this.#pd.sessions.broadcastPrimaryCheck(hasStandby ? PrimaryCheck.CHECK_PASSED : PrimaryCheck.CHECK_NOT_NEEDED);
+  }
+
+  async #readRecord(): Promise<PdBootstrapRecord> {
+    const record = await this.#pd.records.readBootstrap();
+    if (record === undefined) throw new RheaError("SERVER_BUSY", "the cluster has no store yet: retry");
+    return record;
   }
 }
 

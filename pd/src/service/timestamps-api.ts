@@ -29,6 +29,8 @@ export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => b
       "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later",
     );
   if (pd.sessions.primaryCheck === PrimaryCheck.CHECK_PENDING) throw new RheaError("SERVER_BUSY", NOT_CHECKED);
+  if (pd.sessions.size === 0 && pd.restoreGate.hasStandby)
+    throw new RheaError("SERVER_BUSY", "a cluster with a standby issues no timestamps until a store is up: retry");
   if (pd.sessions.size === 0 && pd.nowMs() - pd.timestamps.sinceMs < STORE_WAIT_MS)
     throw new RheaError("SERVER_BUSY", `PD's new leader waits up to ${STORE_WAIT_MS} ms to hear from a store: retry`);
   return pd.timestamps.take(count, isWanted);

@@ -88,6 +88,14 @@ describe("a simulated primary with a standby", function () {
     assert.match(a.agents.status?.message ?? "", /--force-open/);
   });
 
+  it("issues no timestamps if its PD returns long before its stores", async () => {
+    const { a, follow } = await start();
+    await follow();
+    destroy(a);
+    for (const member of a.members) member.start();
+    await assert.rejects(run(a, a.client.getTimestamp({ timeoutMs: 15_000 })), /until a store/);
+  });
+
   it("stays closed while the bucket is too full to show a failover, and is then fenced", async () => {
     const { a, b, store, follow } = await start();
     await follow();

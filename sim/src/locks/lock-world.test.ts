@@ -9,7 +9,7 @@ describe("lock worlds", () => {
 
   itHolds("never have two holders or a token that does not rise, and all get their turn in the end", {
     run: runLockSimulation,
-    seeds: "2-8",
+    seeds: "2-24",
     sometimes: SOMETIMES,
   });
 });

@@ -36,8 +36,8 @@ export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   {
     name: "timestampsBeforeStores",
     file: "pd/src/service/timestamps-api.ts",
-    find: "pd.sessions.size === 0 &&",
-    replace: "false &&",
+    find: "pd.sessions.size === 0 && pd.nowMs()",
+    replace: "false && pd.nowMs()",
     breaks: "a PD on an old copy of its records gives out timestamps before a store can tell it",
     test: WORLDS,
   },

@@ -53,7 +53,7 @@ describe("automatic compaction", () => {
     await rig.at(1).must("Put", { key: "k" });
     const { length } = rig.log.entries;
     await rig.time.advance(50_000);
-    assert.ok(rig.time.nowMs - rig.log.entries.at(-1)!.stamp <= 6_000);
+    assert.ok(rig.time.nowMs - rig.log.entries.at(-1)!.timestamp <= 6_000);
     assert.ok(rig.log.entries.length - length <= 11);
   });
 

@@ -11,7 +11,8 @@ const READ_LIMIT_MS = 1_000;
 export class MemoryLog {
   readonly name: string;
   readonly time: VirtualTime;
-  readonly entries: { readonly commands: readonly Committed[]; readonly stamp: number; readonly from: number }[] = [];
+  readonly entries: { readonly commands: readonly Committed[]; readonly timestamp: number; readonly from: number }[] =
+    [];
   readonly peers = new Map<number, MemoryPeer>();
   /** Proposed, and not committed yet. */
   proposed: Committed[] = [];
@@ -28,7 +29,7 @@ export class MemoryLog {
   /** Makes one entry of all that was proposed. */
   commit(): void {
     if (this.proposed.length === 0) return;
-    this.entries.push({ commands: this.proposed, stamp: Math.floor(this.time.nowMs), from: this.leader });
+    this.entries.push({ commands: this.proposed, timestamp: Math.floor(this.time.nowMs), from: this.leader });
     this.proposed = [];
     for (const peer of this.peers.values()) this.time.plan(peer.isLeader ? 0 : 1, () => peer.goOn());
   }
@@ -164,7 +165,7 @@ export class MemoryPeer implements Group, Rows {
         ...committed,
         proposer: isOwn ? proposer : undefined,
       }));
-      await this.replica.apply(commands, entry.stamp, () => this.#publish());
+      await this.replica.apply(commands, entry.timestamp, () => this.#publish());
     }
     this.#isApplying = false;
   }

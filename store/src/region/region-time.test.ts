@@ -7,16 +7,16 @@ const HOUR_MS = 3_600_000;
 const PUT = { kind: CommandKind.CMD_PUT, key: bytes("k"), value: bytes("v") };
 
 /** An entry of another leader. */
-const stamped = ({ region }: Subject, timestamp: number) =>
+const entryAt = ({ region }: Subject, timestamp: number) =>
   encodeEntry({ timestamp, ...region.descriptor.epoch, commands: [] });
 
 /**
  * Has the peer win an election, and write before it has applied what the last leader left. Gives the timestamp after
  * that.
  */
-async function writeAtElection(subject: Subject, inheritedStamp: number): Promise<number> {
+async function writeAtElection(subject: Subject, inheritedTimestamp: number): Promise<number> {
   const write = subject.region.execute(PUT);
-  subject.raft.elect(REGION, [stamped(subject, inheritedStamp)]);
+  subject.raft.elect(REGION, [entryAt(subject, inheritedTimestamp)]);
   await settled(subject.env, write);
   return subject.internal.time.timestamp;
 }
@@ -34,12 +34,12 @@ describe("region time never runs ahead of real time", () => {
     assert.equal(subject.internal.time.timestamp, beganAt + 10);
   });
 
-  it("when a restarted leader has stamped no higher than before, and this peer counted on", async () => {
+  it("when a restarted leader has given no higher timestamp than before, and this peer counted on", async () => {
     const subject = await open();
     await put(subject, "k", "v");
     const { timestamp } = subject.internal.time;
     await subject.env.time.advance(5_000);
-    subject.raft.elect(REGION, [stamped(subject, timestamp)]);
+    subject.raft.elect(REGION, [entryAt(subject, timestamp)]);
     await subject.env.time.advance(10);
     await put(subject, "k", "v");
     assert.equal(subject.internal.time.timestamp, timestamp + 10);

@@ -9,7 +9,7 @@
  */
 import type { Clock } from "@rhea/common";
 
-export type ReadonlyRegionTime = Omit<RegionTime, "advance">;
+export type ReadonlyRegionTime = Pick<RegionTime, "timestamp" | "now">;
 
 /** One region's time on one replica. Timestamps are Unix-like milliseconds. */
 export class RegionTime {

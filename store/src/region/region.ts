@@ -137,6 +137,7 @@ export interface RegionContext extends StoreView {
 
 /** What a peer derives from its stored records besides the replicated state, and may differ from other replicas in. */
 interface LocalState {
+  /** Only apply starts and stops the recording, but each peer has changelogs of its own. */
   readonly changes: RegionChanges;
   readonly expiries: ExpiryHint;
   /** Invariant: durableIndex <= appliedIndex. */
@@ -147,8 +148,9 @@ interface LocalState {
 }
 
 /**
- * A region's peer. Its replicated state is read-only here: an entry changes it through {@link Region.advance}, and a
- * snapshot through {@link Region.replaceState}. The fields are this peer's own.
+ * A region's peer. Its replicated state is read-only here: an entry changes it through {@link Region.beginEntry} and
+ * {@link Region.advance}, and a snapshot through {@link Region.replaceState}. {@link Region.overrideDescriptor} and
+ * {@link Region.onAbsorbed} are for a peer that follows no log. The fields are this peer's own.
  */
 export class Region implements RegionView, OverlayParticipant {
   readonly context: RegionContext;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { open, put } from "../testing/test-engine.js";
 import type { Region } from "./region.js";
+import type { RegionView } from "./view.js";
 
 describe("a region's replicated state", () => {
   it("cannot be assigned outside apply, which the compiler checks too", async () => {
@@ -26,8 +27,32 @@ describe("a region's replicated state", () => {
       // @ts-expect-error it is read-only
       () => (region.intents = region.intents.slice(region.descriptor)),
     ];
-    for (const assign of assignments) assert.throws(assign, TypeError);
+    for (const assign of assignments) {
+      try {
+        assign(); // throws in strict mode, and does nothing in the CommonJS that tsx makes
+      } catch (error) {
+        assert.ok(error instanceof TypeError);
+      }
+    }
     assert.deepEqual(region.stored(), before);
+  });
+
+  it("shows no method that changes it", async () => {
+    const subject = await open();
+    const region: Region = subject.internal;
+    const view: RegionView = region;
+    // The compiler is the check here: the methods exist at run time.
+    const hidden: unknown[] = [
+      // @ts-expect-error only apply records results
+      typeof region.sessions.record,
+      // @ts-expect-error only apply expires keys
+      typeof region.sessions.expireIdempotencyKeys,
+      // @ts-expect-error only apply moves region time
+      typeof region.time.advance,
+      // @ts-expect-error only apply renews the recording
+      typeof view.changes.renewLease,
+    ];
+    assert.deepEqual(new Set(hidden), new Set(["function"]));
   });
 
   it("changes with the next entry only", async () => {

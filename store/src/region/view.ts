@@ -5,7 +5,7 @@
 import type { RheaError, KeyRange, KeyedQueue } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
 import type { RegionFence } from "../format/region-record.js";
-import type { RegionChanges } from "./watch/region-changes.js";
+import type { ReadonlyChanges } from "./watch/region-changes.js";
 import type { WatchWaits } from "./watch/watch-waits.js";
 import type { RegionState, StoreEnvironment, StoreLimits } from "../base/api.js";
 import type { RangeHolder } from "../base/range-index.js";
@@ -89,7 +89,7 @@ export interface RegionView extends RangeHolder {
   readonly proposals: { stopLingering(): void };
   readonly lockWaits: LockWaits;
   readonly reservations: Reservations;
-  readonly changes: RegionChanges;
+  readonly changes: ReadonlyChanges;
   readonly watchWaits: WatchWaits;
   readonly renewals: { readonly plain: SharedProposal; readonly withPrevious: SharedProposal };
   readonly sessions: ReadonlySessions;

@@ -19,9 +19,9 @@ function command(init: CommandInit, client = 1): Command {
 const list = (seq: number, ...keys: string[]): Command =>
   command({ kind: CommandKind.CMD_PUT_LIST, seq, entries: keys.map((key) => ({ key: Buffer.from(key) })) });
 
-function having(stamp: number, ...commands: Command[]): RegionSessions {
+function having(timestamp: number, ...commands: Command[]): RegionSessions {
   const sessions = new RegionSessions();
-  for (const one of commands) sessions.record(one, RESULT, ORIGIN, stamp);
+  for (const one of commands) sessions.record(one, RESULT, ORIGIN, timestamp);
   return sessions;
 }
 

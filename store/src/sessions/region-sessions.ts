@@ -51,9 +51,20 @@ const NO_KEYS = { bytes: 0, idleSince: Infinity } as const;
 
 const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isMerged: false });
 
-export type ReadonlySessions = Omit<
+/** What code outside apply may use. A new method stays hidden from it until it is listed here. */
+export type ReadonlySessions = Pick<
   RegionSessions,
-  "record" | "recordPack" | "expire" | "absorb" | "load" | "takeDirty"
+  | "size"
+  | "idempotencyKeys"
+  | "tableCount"
+  | "bytes"
+  | "excessRewriteBytes"
+  | "idleSince"
+  | "watermark"
+  | "wouldExceedCredit"
+  | "lookup"
+  | "isNewPack"
+  | "copy"
 >;
 
 export class RegionSessions {
@@ -190,7 +201,7 @@ export class RegionSessions {
     timestamp: number,
   ): void {
     const { shiftMs } = other;
-    const neighbour = other.sessions as RegionSessions;
+    const neighbour = other.sessions as RegionSessions; // to read its private fields
     const keys = neighbour.#keys;
     if (keys !== undefined) (this.#keys ??= new IdempotencyKeys()).absorb(keys, shiftMs);
     const own = this.#within(range);

@@ -152,10 +152,10 @@ describe("session table", () => {
     const property = fc.property(fc.array(step, { maxLength: 80, size: "max" }), clocks, (steps, issued) => {
       const [steady, restarted] = [new Replica(), new Replica()];
       const applied = new Set<number>();
-      for (const [stamp, one] of steps.entries()) {
+      for (const [timestamp, one] of steps.entries()) {
         if (one === "restart") restarted.restart();
         else if (typeof one === "number")
-          for (const { table } of [steady, restarted]) table.expire(one, stamp, 4 * one);
+          for (const { table } of [steady, restarted]) table.expire(one, timestamp, 4 * one);
         else {
           const id = 7 * one.client + one.seq;
           const sent = {
@@ -168,7 +168,7 @@ describe("session table", () => {
           assert.ok(!applied.has(id), `command ${id} is applied again`);
           applied.add(id);
           for (const { table } of [steady, restarted])
-            table.record(sent, Buffer.alloc(id, 200 + id), at(one.level, id % 3), stamp);
+            table.record(sent, Buffer.alloc(id, 200 + id), at(one.level, id % 3), timestamp);
         }
         assert.deepEqual(restarted.stored(), steady.stored());
         assert.equal(restarted.table.bytes, steady.table.bytes);

@@ -11,14 +11,17 @@ export type StateChange = (state: ReplicatedState) => void;
 /** What an entry does, once all that it needs has been read. */
 export interface Outcome {
   readonly change?: StateChange;
-  /** Runs when the entry counts as applied. The next entry waits for a promise. */
+  /**
+   * Runs when the entry counts as applied. The next entry waits for a promise. A batch of users' commands instead
+   * answers each within `change`, which saves collecting the results.
+   */
   readonly respond?: () => void | Promise<void>;
   /** For a change that depends on another region. It runs in the step in which this returns undefined. */
   readonly whenReady?: () => Promise<unknown> | undefined;
 }
 
 /** Where an entry stands in the log, and its proposal if this store made it. */
-export type EntryPosition = Pick<CommittedEntry, "index" | "term"> & { readonly context?: unknown };
+type EntryPosition = Pick<CommittedEntry, "index" | "term"> & { readonly context?: unknown };
 
 export const NO_CHANGE: Outcome = {};
 

@@ -35,6 +35,9 @@ export interface ChangeSource extends KeyRange {
   readonly until: LogPosition;
 }
 
+/** What watches and reads may use. */
+export type ReadonlyChanges = Pick<RegionChanges, "lease" | "head" | "isAheadOfHead" | "oldest" | "sourcesAt">;
+
 export class RegionChanges {
   readonly #region: Owner;
   #lease: RecordingLease | undefined;

@@ -12,7 +12,7 @@ import { observeRollouts } from "./revisions.js";
 import { observeSharedPd } from "./shared-pd.js";
 import { checkTemplates, reportTemplates } from "./template-check.js";
 
-export interface Observation extends Pick<ReconcileContext, "reconcilerState" | "times" | "objects" | "observed"> {
+interface Observation extends Pick<ReconcileContext, "reconcilerState" | "times" | "objects" | "observed"> {
   /** The pod settings that failed their dry run. */
   readonly refused: readonly Blocked[];
 }

@@ -50,6 +50,19 @@ function decode(/** @type {string} */ text) {
 }
 
 /**
+ * Whether TypeScript source declares a name, at the top level or as a member. A call, import or comment does not count.
+ *
+ * @param {string} source
+ * @param {string} name
+ */
+function declares(source, name) {
+  const topLevel = `^(?:export )?(?:async |abstract )?(?:function\\*?|class|interface|type|const) ${name}\\b`;
+  // A call at a member's indentation ends in a semicolon.
+  const member = `^  (?:async |static |get |readonly )*#?${name}(?:[?:]| =|[(<].*[^;\\n]$|\\($)`;
+  return new RegExp(`${topLevel}|${member}`, "m").test(source);
+}
+
+/**
  * Checks the links of Markdown files, and the pages under docs/ that any other file names.
  *
  * @param {string} root
@@ -81,10 +94,8 @@ export function brokenLinks(root, files, checked = files) {
   const missingName = (/** @type {string} */ file, /** @type {string} */ link) => {
     if (!pages.has(file) || !link.endsWith(".ts")) return undefined;
     const names = [...read(file).matchAll(NAMED_SYMBOL)].filter(([, , path]) => path === link).map(([, name]) => name);
-    const missing = names.find(
-      (name) => !new RegExp(`\\b${name}\\b`).test(read(posix.join(posix.dirname(file), link))),
-    );
-    return missing && `it has no ${missing}`;
+    const missing = names.find((name = "") => !declares(read(posix.join(posix.dirname(file), link)), name));
+    return missing && `it declares no ${missing}`;
   };
 
   return checked.flatMap((file) => {

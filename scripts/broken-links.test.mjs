@@ -45,11 +45,17 @@ describe("link check", () => {
     ]);
   });
 
-  it("reports a name that the linked source file lacks", () => {
-    assert.deepEqual(check({ "a.md": "[`plan`](b.ts) [`scale`](b.ts)", "b.ts": "function plan() { scaleIn(); }" }), [
-      "a.md:1: b.ts: it has no scale",
-    ]);
+  it("accepts a name that the linked source file declares", () => {
+    const source = "export function plan() {}\nclass Queue {\n  async #run(a: A): B {\n  }\n  send(\n  ) {}\n}";
+    const page = ["plan", "Queue", "run", "send"].map((name) => `[\`${name}\`](b.ts)`).join(" ");
+    assert.deepEqual(check({ "a.md": page, "b.ts": source }), []);
   });
+
+  for (const source of ["function scaleIn() {}", "// scale", 'import { scale } from "c";', "{\n  scale(1);\n}"]) {
+    it(`reports a name that the linked source file lacks: ${JSON.stringify(source)}`, () => {
+      assert.deepEqual(check({ "a.md": "[`scale`](b.ts)", "b.ts": source }), ["a.md:1: b.ts: it declares no scale"]);
+    });
+  }
 
   it("reports a missing page that source code names", () => {
     const source = `// See ${DOCS}/a.md#top, https://x.example/${DOCS}/c.md.\nread("../${DOCS}/b.md");`;

@@ -95,7 +95,7 @@ describe("local cluster", () => {
     assert.match(await shown(), /! backup: none are taken without an operator/);
   });
 
-  it("logs what blocks it once, and again when that returns @slow", async () => {
+  it("logs what blocks it once, when that ends, and again when it returns @slow", async () => {
     const lines: string[] = [];
     const reasons = ["no quorum for 1 s", "no quorum for 2.5 s", undefined, "no quorum for 3 s"];
     const cluster = await start({
@@ -106,8 +106,13 @@ describe("local cluster", () => {
         return { ...plan(observed, desired, now), actions: [], blocked };
       },
     });
-    await cluster.until("all reasons are planned", 60_000, () => reasons.length === 0).finally(() => cluster.stop());
-    assert.deepEqual(lines, ["Blocked: regions: no quorum for 1 s", "Blocked: regions: no quorum for 3 s"]);
+    await cluster.until("all is logged", 60_000, () => lines.length >= 4).finally(() => cluster.stop());
+    assert.deepEqual(lines, [
+      "Blocked: regions: no quorum for 1 s",
+      "No longer blocked",
+      "Blocked: regions: no quorum for 3 s",
+      "No longer blocked",
+    ]);
   });
 
   it("sets no isolation level, which stores without labels could never meet, and says so", async () => {

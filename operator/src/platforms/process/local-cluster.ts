@@ -346,11 +346,12 @@ class Operator implements LocalCluster {
     this.#failures = failures;
   }
 
-  /** Logs what newly needs a person. Without a terminal, events are all that the user sees. */
+  /** Logs what newly needs a person, and when nothing does. Without a terminal, events are all that the user sees. */
   #reportBlocked({ blocked }: Plan): void {
     const lines = blocked.filter(({ isWaiting }) => isWaiting !== true).map(describeBlocked);
     const keyOf = (line: string): string => line.replace(/ [\d.]+/g, "");
     for (const line of lines) if (!this.#blocked.has(keyOf(line))) this.#emit(`Blocked: ${line}`);
+    if (lines.length === 0 && this.#blocked.size > 0) this.#emit("No longer blocked");
     this.#blocked = new Set(lines.map(keyOf));
   }
 

@@ -2,18 +2,19 @@ import assert from "node:assert/strict";
 import { Console } from "node:console";
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
+import { text } from "node:stream/consumers";
 import { createLogger, transports } from "winston";
 import { silentLogger, type Logger } from "../logger.js";
 import { adaptLogger } from "./application-logger.js";
 
 describe("an application's logger", () => {
-  it("gets warnings and errors if it is a console, with the fields, and the message as text", () => {
+  it("gets warnings and errors if it is a console, with the fields, and the message as text", async () => {
     const stream = new PassThrough();
     const logger = adaptLogger(new Console(stream)).child({ storeId: 1 });
     logger.log("info", "dropped");
     logger.log("warn", "slow", { ms: 5 });
     logger.log("error", "cannot open /a%s%d");
-    assert.equal(String(stream.read()), 'slow { storeId: 1, ms: 5 }\ncannot open /a%s%d {"storeId":1}\n');
+    assert.equal(await text(stream.end()), 'slow { storeId: 1, ms: 5 }\ncannot open /a%s%d {"storeId":1}\n');
     assert.equal(adaptLogger(console, "info").isEnabled("info"), true);
   });
 

@@ -102,6 +102,25 @@ describe("startRaftServer", function () {
   const settled = (value: number) =>
     until(`${value} everywhere`, () => [...running.values()].every(({ sum }) => sum.value === value) || undefined);
 
+  it("warns of options that it does not know", async () => {
+    const [address = ""] = addresses;
+    const warnings: string[] = [];
+    const onWarning = ({ name, message }: Error) => {
+      if (name === "RheaWarning") warnings.push(message);
+    };
+    const groups = [{ groupId: GROUP, stateMachine: new Sum(), snapshot: false }];
+    process.on("warning", onWarning);
+    try {
+      await start(address, { groups, TLS: {}, fsync: true } as Partial<NodeRaftServerOptions>);
+    } finally {
+      process.off("warning", onWarning);
+    }
+    assert.deepEqual(
+      warnings.map((message) => message.replace(/: its options are .*/, "")),
+      ["startRaftServer ignores TLS, fsync", `startRaftServer: group ${GROUP} ignores snapshot`],
+    );
+  });
+
   it("begins with the first members in empty directories, and goes on from them afterwards @slow", async () => {
     const [first] = await startThree();
     assert.equal(first?.raft.storeId, storeIdOf(addresses[0] ?? ""));

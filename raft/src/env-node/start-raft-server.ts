@@ -10,7 +10,7 @@ import {
   type LevelLogger,
 } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
-import type { RaftServer, RaftServerOptions } from "../standalone/server/api.js";
+import type { RaftServer, RaftServerGroup, RaftServerOptions } from "../standalone/server/api.js";
 import { openRaftServer } from "../standalone/server/open-raft-server.js";
 import { resolveSettings } from "../standalone/server/settings.js";
 
@@ -24,10 +24,45 @@ export interface NodeRaftServerOptions extends RaftServerOptions {
   readonly net?: Net;
 }
 
+const SERVER_OPTIONS: Record<keyof NodeRaftServerOptions, true> = {
+  dataDirectory: true,
+  logDirectory: true,
+  address: true,
+  listen: true,
+  peers: true,
+  join: true,
+  groups: true,
+  clusterId: true,
+  limits: true,
+  readOnly: true,
+  disableCli: true,
+  sync: true,
+  segmentBytes: true,
+  cacheBytes: true,
+  addServices: true,
+  server: true,
+  onReplicatorStateChange: true,
+  onFatal: true,
+  logger: true,
+  tls: true,
+  net: true,
+};
+
+const GROUP_OPTIONS: Record<keyof RaftServerGroup, true> = {
+  groupId: true,
+  stateMachine: true,
+  peers: true,
+  snapshots: true,
+  priority: true,
+  onRemoved: true,
+};
+
 /**
  * Starts raft in this process: makes and locks the directory, opens the log, bootstraps its groups or continues from
  * what the directory holds, and serves them. A process that was killed calls it again with the same options, and no
  * acknowledged entry is lost. Resolves once it serves; leaders are elected afterwards.
+ *
+ * An unknown option causes a process warning.
  *
  * @throws RheaError INVALID_CONFIG for options that make no sense or do not fit the directory; LOCKED if another
  *   process uses it; DISK_LOST if a part of it is missing or older than the rest; CORRUPTION, DISK_FAILED; UNAVAILABLE
@@ -36,7 +71,9 @@ export interface NodeRaftServerOptions extends RaftServerOptions {
 export async function startRaftServer(options: NodeRaftServerOptions): Promise<RaftServer> {
   const { tls } = options;
   const logger = adaptLogger(options.logger ?? silentLogger);
+  warnOfUnknown(options, SERVER_OPTIONS, "startRaftServer");
   const settings = resolveSettings(options);
+  for (const group of options.groups) warnOfUnknown(group, GROUP_OPTIONS, `startRaftServer: group ${group.groupId}`);
   await nodeDisk.mkdir(settings.dataDirectory);
   await nodeDisk.mkdir(settings.logDirectory);
   // Load the certificates before taking the lock, so that invalid ones leave no files behind.
@@ -44,4 +81,12 @@ export async function startRaftServer(options: NodeRaftServerOptions): Promise<R
   const lock = await lockDirectory(settings.dataDirectory);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
   return openRaftServer(settings, options, env, () => lock.release());
+}
+
+/** Warns rather than throws, because an application may pass an object that holds its own settings too. */
+function warnOfUnknown(options: object, known: object, where: string): void {
+  const unknown = Object.keys(options).filter((name) => !Object.hasOwn(known, name));
+  if (unknown.length === 0) return;
+  const message = `${where} ignores ${unknown.join(", ")}: its options are ${Object.keys(known).join(", ")}`;
+  process.emitWarning(message, { type: "RheaWarning", code: "INVALID_CONFIG" });
 }

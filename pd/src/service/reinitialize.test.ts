@@ -29,7 +29,7 @@ describe("a store that asks to reinitialize because its disk is stale", () => {
     sim.kill(other);
     assert.match(await ask(sim, old), /PD heard from store \d+ a moment ago/);
     await sim.time.advance(5000);
-    assert.match(await ask(sim, old), /region \d+.* (1 of 2 voters are live, 2 needed|no live leader)/);
+    assert.match(await ask(sim, old), /region \d+.* (1 of 3 voters are live, 2 needed|no live leader)/);
     assert.equal(sim.leading.cluster.stores.get(old.storeId)?.diskLost, false);
     await sim.restart(other);
     await sim.time.advance(5000);
@@ -40,6 +40,17 @@ describe("a store that asks to reinitialize because its disk is stale", () => {
     assert.ok(sim.isHealthy());
     assert.equal(sim.peersOn(fresh.storeId), 1);
     assert.equal(sim.lifecycleOf(old), "tombstone");
+  });
+
+  it("waits as one of two voters, because the other cannot remove it alone", async () => {
+    const { sim, stores } = await VirtualCluster.of(2, { leaderBalanceLimit: 0, regionBalanceLimit: 0 }, 20 * MIB);
+    await sim.time.advance(10_000);
+    const { regions } = sim.leading.cluster;
+    const follower = stores.find(({ storeId }) => regions.usage(storeId).leaderRegionIds.size === 0)!;
+    sim.kill(follower);
+    await sim.time.advance(5000);
+    assert.match(await ask(sim, follower), /1 of 2 voters are live, 2 needed/);
+    assert.equal(sim.leading.cluster.stores.get(follower.storeId)?.diskLost, false);
   });
 
   it("waits where a leader has not been heard since PD leads: the whole site may have been set back", async () => {

@@ -13,7 +13,7 @@ import {
   type StoreIdentity,
   type StoreView,
 } from "../cluster/index.js";
-import { isLivePeer, checkRemovalQuorum } from "../operations/index.js";
+import { isLivePeer, checkLiveMajority } from "../operations/index.js";
 import { unknownPeerRisk } from "../schedule/index.js";
 import { DRAIN_ORIGIN, retireStaleStore } from "./stale-store.js";
 import type { Coordinator } from "./coordinator.js";
@@ -79,7 +79,8 @@ function whyNeeded({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, n
     const leader = region.peers.find(({ peerId }) => peerId === region.leaderPeerId);
     if (region.reportedAtMs < 0 || leader === undefined || leader === own || !isLivePeer(region, leader, view, nowMs))
       return `${describeRegion(region)} has no live leader elsewhere`;
-    const quorum = checkRemovalQuorum(region, own.peerId, view, nowMs);
+    // Its peer still counts among the voters that must commit its removal.
+    const quorum = checkLiveMajority({ ...region, downPeerIds: [...region.downPeerIds, own.peerId] }, view, nowMs);
     if (!quorum.isSafe) return `${describeRegion(region)}: ${quorum.reason}`;
   }
   return "";

@@ -4591,6 +4591,11 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  # To release the bindings that the operator made while watchNamespaces was set.
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    resourceNames: [rhea-system-rhea-operator-finalizers]
+    verbs: [list, patch]
 ---
 # Source: rhea/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -4826,6 +4831,8 @@ spec:
                   fieldPath: metadata.namespace
             - name: RHEA_TOKEN_REVIEW_BINDING
               value: rhea-system-rhea-operator-token-review
+            - name: RHEA_ROLE_BINDING
+              value: rhea-system-rhea-operator
           ports:
             - name: http
               containerPort: 8081
@@ -4873,4 +4880,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 5e5a423902ba4710ca75df93d898b6ecd3a6ebb69f3ba09ac62e8dc5674bc87c
+# checksum: 45eb17e45b45defd9a8d210e3f6ff9b438c457bd1fdb9f946dcbee8f68b8281d

@@ -56,10 +56,8 @@ spec:
             {{- if .Values.rbac.create }}
             - name: RHEA_TOKEN_REVIEW_BINDING
               value: {{ include "rhea.clusterWideName" . }}-token-review
-            {{- if .Values.watchNamespaces }}
             - name: RHEA_ROLE_BINDING
               value: {{ include "rhea.clusterWideName" . }}
-            {{- end }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}

@@ -9,6 +9,11 @@ rules:
   {{- include "rhea.clusterWideRules" . | nindent 2 }}
   {{- if not .Values.watchNamespaces }}
   {{- include "rhea.namespacedRules" . | nindent 2 }}
+  # To release the bindings that the operator made while watchNamespaces was set.
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    resourceNames: [{{ include "rhea.clusterWideName" . }}-finalizers]
+    verbs: [list, patch]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

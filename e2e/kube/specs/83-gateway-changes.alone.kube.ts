@@ -101,6 +101,12 @@ describe("changes to the gateway", () => {
     await untilStatus(token, 200);
     await demo.remove();
     await until("the binding is pruned", async () => !(await isBound()), 30_000);
+  });
+
+  it("releases its RoleBinding in the team's namespace once it watches all namespaces", async () => {
+    const bindings = () => team.kubectl(["get", "rolebindings", "-o", "name"]);
+    assert.match(await bindings(), /-finalizers/);
     await installOperator();
+    await until("the binding is gone", async () => !(await bindings()).includes("-finalizers"), 60_000);
   });
 });

@@ -158,6 +158,7 @@ describe("the operator in one file", () => {
       `policy/poddisruptionbudgets: ${WRITE}`,
       "rbac.authorization.k8s.io/clusterrolebindings/rhea-system-rhea-operator-token-review: get patch",
       "rbac.authorization.k8s.io/clusterroles/rhea-system-rhea-operator-token-review: bind",
+      "rbac.authorization.k8s.io/rolebindings/rhea-system-rhea-operator-finalizers: list patch",
       "rheakv.io/rheabackups/status: patch",
       `rheakv.io/rheabackups: ${READ}`,
       "rheakv.io/rheaclusters/status: patch",

@@ -41,6 +41,7 @@ export interface Selection {
   /** Default all namespaces. */
   readonly namespace?: string | undefined;
   readonly labelSelector?: string | undefined;
+  readonly fieldSelector?: string | undefined;
 }
 
 export type ListOptions = CallOptions & Selection;
@@ -207,10 +208,14 @@ async function list<T extends KubeObject>(
   resource: Resource<T>,
   callOptions: ListOptions,
 ): Promise<KubePage<T>> {
-  const { namespace, labelSelector } = callOptions;
+  const { namespace, labelSelector, fieldSelector } = callOptions;
   const read = async (query: Call["query"]) => {
     const call = callOf("list", collectionPath(resource, namespace), callOptions);
-    return parsePage(await callJson(context, { ...call, query: { labelSelector, ...query } }), resource, call);
+    return parsePage(
+      await callJson(context, { ...call, query: { labelSelector, fieldSelector, ...query } }),
+      resource,
+      call,
+    );
   };
   const limit = String(PAGE_SIZE);
   let page = await read({ limit });
@@ -232,12 +237,19 @@ async function* watch<T extends KubeObject>(
   resource: Resource<T>,
   callOptions: WatchOptions,
 ): AsyncGenerator<WatchEvent<T>> {
-  const { namespace, labelSelector, resourceVersion, idleTimeoutMs } = callOptions;
+  const { namespace, labelSelector, fieldSelector, resourceVersion, idleTimeoutMs } = callOptions;
   const timeoutSeconds = String(callOptions.timeoutSeconds);
   const { response, request, scope } = await openStream(context, {
     ...callOf("watch", collectionPath(resource, namespace), { signal: callOptions.signal }),
     retry: "none",
-    query: { watch: "true", allowWatchBookmarks: "true", resourceVersion, timeoutSeconds, labelSelector },
+    query: {
+      watch: "true",
+      allowWatchBookmarks: "true",
+      resourceVersion,
+      timeoutSeconds,
+      labelSelector,
+      fieldSelector,
+    },
   });
   const what = describeRequest(request);
   const idleMessage = `${what}: the watch was silent for ${idleTimeoutMs} ms and was closed`;

@@ -4,7 +4,7 @@
  * that binding, so it never blocks an uninstall.
  */
 import { RheaError } from "@rhea/common";
-import { RESOURCES, delay, type RoleBinding } from "../../../kube/index.js";
+import { RESOURCES, delay, keyOf, type RoleBinding } from "../../../kube/index.js";
 import type { ClusterControllerOptions } from "../controller.js";
 import { isSubset } from "../subset.js";
 import { FINALIZERS } from "./release-namespace.js";
@@ -60,9 +60,42 @@ export async function syncFinalizerBinding(deps: Deps, chart: ChartBinding, sign
   } else if (live !== undefined && isLeader()) {
     // The finalizer goes last, because the binding may be all that allows these requests.
     if ((await kube.delete(RESOURCES.roleBindings, key, { signal })) === "gone") return;
-    const finalizers = live.metadata?.finalizers?.filter((each) => each !== FINALIZER) ?? [];
-    await kube.mergePatch(RESOURCES.roleBindings, key, { metadata: { finalizers } }, { signal });
+    await removeFinalizer(kube, live, signal);
   }
+}
+
+/**
+ * For an operator that watches all namespaces: removes the finalizer of the bindings that it made while it had
+ * `watchNamespaces`, which would block the deletion of their namespaces. Retries until it has done so as the leader, or
+ * `signal` aborts. Never rejects.
+ */
+export async function releaseFinalizerBindings(
+  { kube, isLeader, logger, scheduler }: Deps & Pick<ClusterControllerOptions, "logger" | "scheduler">,
+  chartName: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const fieldSelector = `metadata.name=${chartName}-finalizers`; // RBAC allows no other list
+  const release = async (): Promise<boolean> => {
+    const { items } = await kube.list(RESOURCES.roleBindings, { fieldSelector, signal });
+    for (const binding of items) await removeFinalizer(kube, binding, signal);
+    return true;
+  };
+  let hasWarned = false;
+  const onFailure = (thrown: unknown): boolean => {
+    const fields = { error: RheaError.from(thrown).message };
+    if (!signal.aborted && !hasWarned) logger.log("warn", "RoleBindings for finalizers cannot be released", fields);
+    hasWarned = true;
+    return false;
+  };
+  while (!signal.aborted) {
+    if (isLeader() && (await release().catch(onFailure))) return;
+    await delay(scheduler, RESYNC_MS, signal).catch(() => undefined);
+  }
+}
+
+async function removeFinalizer(kube: Deps["kube"], binding: RoleBinding, signal: AbortSignal): Promise<void> {
+  const finalizers = binding.metadata?.finalizers?.filter((each) => each !== FINALIZER) ?? [];
+  await kube.mergePatch(RESOURCES.roleBindings, keyOf(binding), { metadata: { finalizers } }, { signal });
 }
 
 async function hasFinalizers({ kube }: Deps, namespace: string, signal: AbortSignal): Promise<boolean> {

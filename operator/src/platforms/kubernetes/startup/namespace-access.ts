@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { delay } from "../../../kube/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
 import { STORES } from "../deps.js";
-import { maintainFinalizerBinding } from "./finalizer-binding.js";
+import { maintainFinalizerBinding, releaseFinalizerBindings } from "./finalizer-binding.js";
 import { releaseNamespace } from "./release-namespace.js";
 
 const RETRY_MS = 5_000;
@@ -17,13 +17,12 @@ export interface NamespaceController extends ClusterController {
 
 /** Starts `controller` once its namespace can be read, and says once why it cannot. */
 export function whenAccessible(options: ClusterControllerOptions, controller: ClusterController): NamespaceController {
-  const { kube, scheduler, logger, namespace } = options;
-  if (namespace === undefined) return controller;
+  const { kube, scheduler, logger } = options;
   const closing = new AbortController();
   const { signal } = closing;
   const failures = new Set<string>();
   let maintaining: Promise<void> | undefined;
-  const canList = async (): Promise<boolean> => {
+  const canList = async (namespace: string): Promise<boolean> => {
     try {
       await kube.list(STORES, { namespace, signal }); // only the Role allows this
       failures.clear();
@@ -47,10 +46,15 @@ export function whenAccessible(options: ClusterControllerOptions, controller: Cl
       return failures.has("KUBE_FORBIDDEN");
     },
     async start() {
+      const { namespace } = options;
       const name = options.settings.roleBinding;
+      if (namespace === undefined) {
+        if (name !== undefined) maintaining = releaseFinalizerBindings(options, name, signal);
+        return controller.start();
+      }
       if (name !== undefined) maintaining = maintainFinalizerBinding(options, { namespace, name }, signal);
       try {
-        while (!(await canList())) await delay(scheduler, RETRY_MS, signal);
+        while (!(await canList(namespace))) await delay(scheduler, RETRY_MS, signal);
       } catch (error) {
         if (!signal.aborted) throw error;
       }

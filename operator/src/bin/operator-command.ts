@@ -34,7 +34,7 @@ export function operatorCommand(env: MainContext["env"]): Command {
     )
     .option(
       "--role-binding <NAME>",
-      "the operator's RoleBinding in each watched namespace; its subjects are bound there to the ClusterRole NAME-finalizers, so that the namespace can be deleted [RHEA_ROLE_BINDING]",
+      "the operator's RoleBinding in each watched namespace; its subjects are bound there to the ClusterRole NAME-finalizers, so that the namespace can be deleted; if all namespaces are watched, such bindings lose their finalizer [RHEA_ROLE_BINDING]",
       env["RHEA_ROLE_BINDING"],
     )
     .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")

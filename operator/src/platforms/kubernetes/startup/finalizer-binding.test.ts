@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
-import { RESOURCES } from "../../../kube/index.js";
+import { RheaError, silentLogger } from "@rhea/common";
+import { VirtualTime } from "@rhea/testkit";
+import { RESOURCES, type KubeClient } from "../../../kube/index.js";
 import { SHARED_PD_FINALIZER } from "../observe/guests-of.js";
 import { makeFixture } from "../testing/platform-fixture.js";
-import { syncFinalizerBinding } from "./finalizer-binding.js";
+import { releaseFinalizerBindings, syncFinalizerBinding } from "./finalizer-binding.js";
 
 const CHART = { namespace: "ns", name: "operator" };
+const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: CHART.name };
 const subjects = [{ kind: "ServiceAccount", namespace: "system", name: "operator" }];
 
 function makeNamespace() {
   const api = makeFixture();
-  const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: CHART.name };
   api.put(RESOURCES.roleBindings, { metadata: CHART, roleRef, subjects });
   const sync = async (isLeader = true) => {
     await syncFinalizerBinding({ kube: api.kube, isLeader: () => isLeader }, CHART, new AbortController().signal);
@@ -40,5 +42,30 @@ describe("the RoleBinding for finalizers", () => {
     assert.deepEqual(await sync(), []);
     api.edit(RESOURCES.rheaClusters, "demo", { metadata: { finalizers: [] } });
     assert.deepEqual([await sync(), binding()?.metadata?.finalizers], [["delete", "patch"], []]);
+  });
+
+  it("loses its own finalizer to the leader that watches all namespaces, which retries and warns once", async () => {
+    const { api, binding } = makeNamespace();
+    const finalizers = ["rheakv.io/permissions", "example.com/audit"];
+    api.put(RESOURCES.roleBindings, { metadata: { ...CHART, name: "operator-finalizers", finalizers }, roleRef });
+    const time = new VirtualTime();
+    const logged: string[] = [];
+    const selectors: unknown[] = [];
+    const list: KubeClient["list"] = (resource, { fieldSelector } = {}) => {
+      const isGranted = selectors.push(fieldSelector) > 2;
+      if (!isGranted) return Promise.reject(new RheaError("KUBE_FORBIDDEN", "not yet granted"));
+      return api.kube.list(resource, { namespace: CHART.namespace });
+    };
+    let isLeader = false;
+    const logger = { ...silentLogger, log: (level: string) => void logged.push(level) };
+    const options = { kube: { ...api.kube, list }, isLeader: () => isLeader, logger, scheduler: time.scheduler };
+    const released = releaseFinalizerBindings(options, CHART.name, new AbortController().signal);
+    await time.advance(60_000);
+    assert.deepEqual(selectors, []);
+    isLeader = true;
+    await time.advance(60_000);
+    await released;
+    assert.deepEqual(selectors, Array(3).fill("metadata.name=operator-finalizers"));
+    assert.deepEqual([binding()?.metadata?.finalizers, logged], [["example.com/audit"], ["warn"]]);
   });
 });

@@ -18,7 +18,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   podSelector:
     matchLabels:
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 automountServiceAccountToken: true
 ---
 # Source: rhea/templates/crds.yaml
@@ -67,7 +67,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
   name: rheabackups.rheakv.io
 spec:
   group: rheakv.io
@@ -224,7 +224,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
   name: rheaclusters.rheakv.io
 spec:
   group: rheakv.io
@@ -3703,7 +3703,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
   name: rheadata.rheakv.io
 spec:
   group: rheakv.io
@@ -3978,7 +3978,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
   name: rheakeyspaces.rheakv.io
 spec:
   group: rheakv.io
@@ -4327,7 +4327,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
   name: rheastores.rheakv.io
 spec:
   group: rheakv.io
@@ -4539,7 +4539,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -4610,7 +4610,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -4626,7 +4626,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -4651,7 +4651,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -4673,7 +4673,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4697,7 +4697,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4715,7 +4715,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -4735,7 +4735,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -4756,7 +4756,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   type: ClusterIP
   selector:
@@ -4779,7 +4779,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -4797,7 +4797,7 @@ spec:
         app.kubernetes.io/instance: rhea
         app.kubernetes.io/name: rhea-operator
         app.kubernetes.io/part-of: rhea
-        app.kubernetes.io/version: 0.4.0
+        app.kubernetes.io/version: 0.5.0
     spec:
       serviceAccountName: rhea-operator
       automountServiceAccountToken: true
@@ -4811,11 +4811,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: rhea:0.4.0
+          image: rhea:0.5.0
           imagePullPolicy: IfNotPresent
           command: [rhea-operator]
           args:
-            - --default-image=rhea:0.4.0
+            - --default-image=rhea:0.5.0
             - --leader-election-namespace=$(POD_NAMESPACE)
             - --health-address=0.0.0.0:8081
             - --log-level=info
@@ -4880,4 +4880,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 45eb17e45b45defd9a8d210e3f6ff9b438c457bd1fdb9f946dcbee8f68b8281d
+# checksum: 6647fe81832a440da26e4081f877c084740c3cd0671be5780810f8242f450708

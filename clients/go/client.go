@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const version = "0.4.0"
+const version = "0.5.0"
 
 // Config says how to reach the gateways. Only Endpoints is required.
 type Config struct {

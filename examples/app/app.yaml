@@ -84,7 +84,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: app
-          image: rhea:0.4.0
+          image: rhea:0.5.0
           command: [node, /opt/rhea/app/app.mjs]
           ports:
             - { name: http, containerPort: 8080 }

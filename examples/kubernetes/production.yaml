@@ -7,7 +7,7 @@ kind: RheaCluster
 metadata:
   name: production
 spec:
-  image: registry.example/team/rhea:0.4.0
+  image: registry.example/team/rhea:0.5.0
   imagePullSecrets:
     - name: registry
   pd:

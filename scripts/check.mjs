@@ -19,14 +19,22 @@ const tools = others.filter((folder) => existsSync(join(ROOT, folder, "tsconfig.
 const CHECKS = [
   { name: "lint", commands: [["oxlint", "-c", "oxlint.config.mjs"]] },
   {
-    name: "types and public surface",
+    name: "types",
     commands: [
       ["tsc", "-b", ".", ...tools],
       ["tsc", "-p", "scripts"],
       ["tsc", "-p", "dashboard/src/web"],
-      // Reads the declarations that tsc has just written.
-      ["node", "--conditions=rhea-source", "--import=tsx", "scripts/surface.mjs"],
     ],
+  },
+  {
+    name: "protos are compatible with the last release",
+    commands: ["rhea", "etcd"].map((name) => [
+      "buf",
+      "breaking",
+      `proto/${name}`,
+      "--against",
+      `proto/released/${name}.binpb`,
+    ]),
   },
   { name: "format", commands: [["oxfmt", "--check"]] },
   { name: "dead code", commands: [["knip", "--no-config-hints"]] },

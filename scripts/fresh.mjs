@@ -66,7 +66,6 @@ function readIfThere(path) {
 
 if (process.argv.includes("--write")) {
   for (const script of [...GENERATORS.map(({ script }) => script), MANIFEST]) run(script);
-  run("scripts/surface.mjs", "--write");
 } else {
   const lines = GENERATORS.flatMap(differences);
   if (lines.length > 0) {

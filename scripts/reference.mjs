@@ -3,12 +3,12 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./setup.mjs";
-import { commandsPage } from "./surface/commands.mjs";
-import { crdsPage } from "./surface/crds.mjs";
-import { errorsPage } from "./surface/errors.mjs";
-import { httpPage } from "./surface/http.mjs";
-import { metricsPage } from "./surface/metrics.mjs";
-import { settingsPage } from "./surface/settings.mjs";
+import { commandsPage } from "./reference/commands.mjs";
+import { crdsPage } from "./reference/crds.mjs";
+import { errorsPage } from "./reference/errors.mjs";
+import { httpPage } from "./reference/http.mjs";
+import { metricsPage } from "./reference/metrics.mjs";
+import { settingsPage } from "./reference/settings.mjs";
 
 const PAGES = {
   cli: commandsPage,

@@ -1,4 +1,4 @@
-// The settings of the servers, as a reference page and as a list.
+// The settings of the servers, as a reference page.
 import { MEMBER_CONFIG } from "@rhea/common";
 import { GATEWAY_CONFIG } from "@rhea/gateway";
 import { CLUSTER_SETTINGS } from "@rhea/proto";
@@ -9,21 +9,6 @@ import { code, page, prose, range, table } from "./markdown.mjs";
 /** @import { ConfigKey, ConfigSchema } from "@rhea/common" */
 
 const TYPE_NAMES = { integer: "integer", string: "string", boolean: "boolean", strings: "list", map: "map" };
-
-export function settingItems() {
-  /** @type {Record<string, ConfigSchema>} */
-  const schemas = {
-    "rhea-store": STORE_CONFIG,
-    "rhea-pd": PD_CONFIG,
-    "rhea-gateway": GATEWAY_CONFIG,
-    cluster: CLUSTER_SETTINGS,
-  };
-  return Object.entries(schemas).flatMap(([owner, schema]) =>
-    Object.entries(schema).flatMap(([name, { type, values }]) =>
-      (values ?? [type]).map((accepted) => `${owner} ${name}: ${accepted}`),
-    ),
-  );
-}
 
 /** The cells Values, Default and Description. */
 function cellsOf(/** @type {ConfigKey} */ key) {

@@ -1,10 +1,6 @@
-// Error codes, as a reference page and as a list.
+// Error codes, as a reference page.
 import { ERROR_CODES } from "@rhea/common";
 import { code, page, prose, table } from "./markdown.mjs";
-
-export function errorItems() {
-  return Object.entries(ERROR_CODES).map(([name, { exit, grpc }]) => `${name}: exit ${exit}, gRPC ${grpc}`);
-}
 
 export function errorsPage() {
   const rows = Object.entries(ERROR_CODES).map(([name, { exit, grpc, retryable, when }]) => [

@@ -1,4 +1,4 @@
-// Metrics, as a reference page and as a list.
+// Metrics, as a reference page.
 import { createMetrics } from "@rhea/gateway";
 import { createPlatformMetrics } from "../../operator/src/platforms/kubernetes/metrics.ts";
 import { createRuntimeMetrics } from "../../operator/src/runtime/metrics.ts";
@@ -36,13 +36,6 @@ const GROUPS = [
   ["## Gateway", metricsIn(createMetrics({ waiting: new Set(), bufferedBytes: 0 }).registry)],
   ["## Operator\n\nNames without `rhea_` are those of controller-runtime and client-go.", operatorMetrics()],
 ];
-
-export function metricItems() {
-  return GROUPS.flatMap(([, metrics]) => metrics).flatMap(({ name, type, labels }) => [
-    `${name}: ${type}`,
-    ...labels.map((label) => `${name}{${label}}`),
-  ]);
-}
 
 /** @param {readonly Metric[]} metrics */
 function metricsTable(metrics) {

@@ -1,4 +1,4 @@
-// Commands and their flags, as a reference page and as a list.
+// Commands and their flags, as a reference page.
 import { buildPlugin } from "../../cli/src/kubernetes/plugin.ts";
 import { buildProgram } from "../../cli/src/program.ts";
 import { operatorCommand } from "../../operator/src/bin/operator-command.ts";
@@ -21,21 +21,6 @@ const pathOf = (command) => (command.parent ? `${pathOf(command.parent)} ${comma
 
 /** @type {(command: Command) => Command[]} */
 const descendants = (command) => command.commands.flatMap((child) => [child, ...descendants(child)]);
-
-export function commandItems() {
-  return PROGRAMS.flatMap((program) => [program, ...descendants(program)]).flatMap((command) => {
-    const parts = [
-      ...command.aliases().map((alias) => `(alias ${alias})`),
-      ...command.registeredArguments.map((_, at) => `(argument ${at + 1})`),
-      ...command.options.flatMap(({ short, long, argChoices = [] }) => [
-        short,
-        long,
-        ...argChoices.map((choice) => `${long}=${choice}`),
-      ]),
-    ];
-    return [pathOf(command), ...parts.filter(Boolean).map((part) => `${pathOf(command)} ${part}`)];
-  });
-}
 
 /** @param {Command} command */
 function usageOf(command) {

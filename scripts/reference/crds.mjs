@@ -1,4 +1,4 @@
-// The fields of the custom resources, as a reference page and as a list.
+// The fields of the custom resources, as a reference page.
 import { readFileSync, readdirSync } from "node:fs";
 import { parse } from "yaml";
 import { code, page, prose, range, table } from "./markdown.mjs";
@@ -33,13 +33,6 @@ function accepted(schema) {
   if (schema["x-kubernetes-int-or-string"]) return ["integer", "string"];
   if (schema.items) return accepted(schema.items).map((type) => `list of ${type}`);
   return schema.enum?.map(code) ?? [schema.additionalProperties ? "map" : schema.type];
-}
-
-export function crdItems() {
-  return RESOURCES.flatMap(({ kind, shortNames = [], apiVersion, root }) => [
-    ...[apiVersion, ...shortNames].map((name) => `${kind} ${name}`),
-    ...fieldsOf(root).flatMap(({ path, schema }) => accepted(schema).map((type) => `${kind} ${path}: ${type}`)),
-  ]);
 }
 
 /** @param {Field} field */

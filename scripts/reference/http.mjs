@@ -1,4 +1,4 @@
-// The HTTP API, as a reference page and as a list.
+// The HTTP API, as a reference page.
 import { COMMON_RESPONSES, IDEMPOTENCY_HEADER, KEY_PARAMETER, PROBLEM, ROUTES, STATUSES } from "@rhea/gateway";
 import { code, page, prose, range, table } from "./markdown.mjs";
 
@@ -25,23 +25,6 @@ const outputsOf = ({ responses }) =>
     ...fieldsOf("header", headers),
     ...fieldsOf("body", (body?.["properties"]?.data?.contentSchema ?? body)?.properties),
   ]);
-
-export function httpItems() {
-  const item = (/** @type {Field} */ { place, name, schema }) => `${place} ${name}: ${schema["type"]}`;
-  return [
-    ...Object.entries(STATUSES).map(([name, status]) => `problem ${name}: ${status}`),
-    ...fieldsOf("problem", PROBLEM.properties).map(item),
-    ...fieldsOf("header", IDEMPOTENCY_HEADER).map((field) => `every write ${item(field)}`),
-    ...ROUTES.flatMap((route) =>
-      [
-        `operation ${route.operation}`,
-        ...Object.keys(route.responses),
-        ...inputsOf(route).map(item),
-        ...outputsOf(route).map((field) => `response ${item(field)}`),
-      ].map((line) => `${route.method} ${route.path} ${line}`),
-    ),
-  ];
-}
 
 /** @type {(title: string, fields: Field[]) => string} */
 const fieldsTable = (title, fields) =>

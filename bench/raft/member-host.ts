@@ -74,6 +74,7 @@ export async function openHost(request: OpenRequest, events: MemberEvents): Prom
     logger,
     resolveStore: (id) => addresses.get(id),
     onFatal: fatal,
+    sharesBuffers: true,
   });
   const server: RpcServer = net.createServer();
   host.addServices(server);

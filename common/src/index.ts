@@ -48,7 +48,7 @@ export type {
   StreamListener,
   TlsFiles,
 } from "./net.js";
-export { callOnce } from "./net.js";
+export { callOnce, isLoopbackAddress } from "./net.js";
 export { MEMBER_ENVIRONMENT, memberEnvironmentOn } from "./member-environment.js";
 export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";
 export type { MemberPorts, PortsConfig } from "./member-ports.js";

@@ -86,6 +86,8 @@ export interface RpcContext {
 
 /** Serves methods on one address. */
 export interface RpcServer {
+  /** True on a real network without TLS. */
+  readonly isPlainText?: boolean;
   unary<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     handler: (request: Req, context: RpcContext) => Promise<ResInit>,
@@ -114,6 +116,8 @@ export interface ServerRules {
 
 /** Makes channels and servers. */
 export interface Net {
+  /** True on a real network without TLS. */
+  readonly isPlainText?: boolean;
   /** Opens a channel of its own connection to `host:port`. */
   connect(address: string): RpcChannel;
   createServer(rules?: ServerRules): RpcServer;
@@ -127,6 +131,11 @@ export interface TlsFiles {
   readonly certFile: string;
   /** The own private key. */
   readonly keyFile: string;
+}
+
+/** Whether only this machine can reach `host:port`. */
+export function isLoopbackAddress(address: string): boolean {
+  return /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/.test(address);
 }
 
 /** Makes one unary call over a connection of its own. For calls that are too rare to keep a channel open. */

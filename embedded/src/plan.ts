@@ -3,7 +3,7 @@
  * is a static list of stores and regions that replaces the placement driver.
  */
 import type { ConnectOptions } from "@rhea/client";
-import { RheaError, crc32, tlsFiles, type TlsFiles } from "@rhea/common";
+import { RheaError, crc32, isLoopbackAddress, tlsFiles, type TlsFiles } from "@rhea/common";
 import { EMBEDDED_LEVEL, STORE_CONFIG, type FakePd, type InitialRegion, type StoreConfig } from "@rhea/store";
 import type { Settings } from "./options.js";
 
@@ -15,7 +15,6 @@ const MAX_KEY_BYTES = 4_096;
 /** RheaKV's time for one attempt. */
 const ATTEMPT_MS = 5_000;
 const ADDRESS = /^(?:[a-z0-9._-]+|\[[0-9a-f:.]+\]):(\d{1,5})$/;
-const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 const WILDCARD = /^(?:0\.0\.0\.0|\[[0:]+\]):/;
 const PD_LIST = "placementDriverOptions.initialPdServerList";
 const ONLY_UNDER_PD = [
@@ -265,7 +264,7 @@ function securityOf(settings: Settings, servers: readonly string[]): Security {
   if ((certFile ?? keyFile) !== undefined) refuse("TLS needs tls.caFile, tls.certFile and tls.keyFile too");
   const { clusterKeyFile: file, insecure = false } = settings;
   if (insecure) return file === undefined ? { kind: "insecure" } : { kind: "key", file };
-  const open = servers.find((server) => !LOOPBACK.test(server));
+  const open = servers.find((server) => !isLoopbackAddress(server));
   if (open === undefined) return { kind: "key", file };
   refuse(`without TLS anybody who reaches ${open} could read and delete all data: set tls, or insecure: true`);
 }

@@ -33,9 +33,7 @@ export class CounterStateMachine implements StateMachine {
   }
 
   async onSnapshotSave(_directory: string, writer: SnapshotWriter): Promise<SavedSnapshot> {
-    // Taken before the first `await`: entries are applied meanwhile.
-    const content = Buffer.from(String(this.#value));
-    await writer.write("value", content);
+    await writer.write("value", Buffer.from(String(this.#value)));
     return writer.saved();
   }
 

@@ -3,13 +3,19 @@
  * explicitly insecure.
  */
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
-import { RheaError, tlsFiles, type Logger, type Net, type PortsConfig, type AuditLog } from "@rhea/common";
+import {
+  RheaError,
+  isLoopbackAddress,
+  tlsFiles,
+  type Logger,
+  type Net,
+  type PortsConfig,
+  type AuditLog,
+} from "@rhea/common";
 import { ClusterKey } from "./auth/cluster-key.js";
 import { grpcNet } from "./grpc/grpc-net.js";
 
 type EtcdConfig = { readonly "etcd.address"?: string | undefined };
-
-const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 
 /**
  * `pdNet`: for calls to PD, which may have CAs of its own. `refusals`: calls refused because of the caller's identity,
@@ -53,7 +59,7 @@ export function memberNet(
 function requireLoopbackAndKey(config: PortsConfig & EtcdConfig): void {
   const { address, raftAddress = address, clusterKeyFile } = config;
   const remedies = "--tls.ca-file, --tls.cert-file and --tls.key-file, or pass --insecure";
-  const open = [address, raftAddress, config["etcd.address"] ?? address].find((one) => !LOOPBACK.test(one));
+  const open = [address, raftAddress, config["etcd.address"] ?? address].find((one) => !isLoopbackAddress(one));
   if (open !== undefined)
     throw new RheaError(
       "INVALID_CONFIG",

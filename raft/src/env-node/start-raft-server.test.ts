@@ -271,6 +271,20 @@ describe("startRaftServer", function () {
     it("an address that is not among the first members", () =>
       refused({ peers: addresses[1] ?? "" }, "INVALID_CONFIG", /is not among its first members.*join/s));
 
+    it("plain text outside loopback, also on the application's own network or server", async () => {
+      const [address, listen] = ["raft-0.invalid:7411", "0.0.0.0:7411"];
+      const server = grpcNet().createServer();
+      for (const more of [{ listen }, { address }, { listen, net: grpcNet() }, { address, server }])
+        await refused(more, "INVALID_CONFIG", /without TLS anybody who reaches .*:7411/);
+      await server.close(0);
+    });
+
+    it("to serve where it is not a member, once insecure allows the address", () =>
+      refused({ address: "raft-0.invalid:7411", insecure: true }, "INVALID_CONFIG", /is not among its first members/));
+
+    it("tls that would not apply", () =>
+      refused({ net: grpcNet(), tls: { caFile: "ca", certFile: "crt", keyFile: "key" } }, "INVALID_CONFIG", /own net/));
+
     it("a port that others cannot know", () => refused({ address: "127.0.0.1:0" }, "INVALID_ARGUMENT", /port 0/));
 
     it("a directory that another server uses", async () => {

@@ -1,5 +1,5 @@
 /** The one call for applications: a process of raft groups on Node. */
-import { silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
+import { RheaError, isLoopbackAddress, silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
 import {
   adaptLogger,
   lockDirectory,
@@ -18,9 +18,11 @@ import { resolveSettings } from "../standalone/server/settings.js";
 export interface NodeRaftServerOptions extends RaftServerOptions {
   /** `console` for warnings and errors, or a logger of winston or pino at its own level. Default: silence. */
   readonly logger?: Logger | LevelLogger;
-  /** Mutual TLS for all connections, of the server made here too. Default: plain text. */
+  /** Mutual TLS for all connections, of the server made here too. Default: plain text, on loopback only. */
   readonly tls?: TlsFiles;
-  /** The application's own network, if it has one. The `tls` option does not apply to it. */
+  /** Serves without TLS on any address. Whoever reaches the port can then change the log and remove members. */
+  readonly insecure?: boolean;
+  /** The application's own network, if it has one. It brings its own TLS, so it cannot be combined with `tls`. */
   readonly net?: Net;
 }
 
@@ -45,6 +47,7 @@ const SERVER_OPTIONS: Record<keyof NodeRaftServerOptions, true> = {
   onFatal: true,
   logger: true,
   tls: true,
+  insecure: true,
   net: true,
 };
 
@@ -74,13 +77,25 @@ export async function startRaftServer(options: NodeRaftServerOptions): Promise<R
   warnOfUnknown(options, SERVER_OPTIONS, "startRaftServer");
   const settings = resolveSettings(options);
   for (const group of options.groups) warnOfUnknown(group, GROUP_OPTIONS, `startRaftServer: group ${group.groupId}`);
+  // Load the certificates first, so that invalid ones leave no files behind.
+  const net = options.net ?? grpcNet({ tls, logger });
+  requireTlsOrLoopback(options, net, options.server === undefined ? settings.listen : settings.address);
   await nodeDisk.mkdir(settings.dataDirectory);
   await nodeDisk.mkdir(settings.logDirectory);
-  // Load the certificates before taking the lock, so that invalid ones leave no files behind.
-  const net = options.net ?? grpcNet({ tls, logger });
   const lock = await lockDirectory(settings.dataDirectory);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
   return openRaftServer(settings, options, env, () => lock.release());
+}
+
+function requireTlsOrLoopback(options: NodeRaftServerOptions, net: Net, listen: string): void {
+  const refuse = (why: string) => new RheaError("INVALID_CONFIG", `raft server: ${why}`);
+  const { isPlainText } = options.server ?? net;
+  if (options.tls !== undefined && (options.net !== undefined || isPlainText === true))
+    throw refuse("tls does not apply to your own net or server: make them with grpcNet({ tls })");
+  if (isPlainText === true && options.insecure !== true && !isLoopbackAddress(listen))
+    throw refuse(
+      `without TLS anybody who reaches ${listen} could remove members and their data: set tls, or insecure: true`,
+    );
 }
 
 /** Warns rather than throws, because an application may pass an object that holds its own settings too. */

@@ -18,7 +18,11 @@ export interface AppliedGroup {
   readonly admin: GroupAdmin;
   readonly log: GroupLog;
   readonly host: {
-    readonly options: { readonly clock: Clock; onRemoved?(groupId: number): void };
+    readonly options: {
+      readonly clock: Clock;
+      readonly sharesBuffers?: boolean | undefined;
+      onRemoved?(groupId: number): void;
+    };
     readonly registry: { forgetStores(storeIds: readonly number[]): void };
   };
   /** The core; undefined before it starts. */
@@ -40,6 +44,7 @@ export class ApplyAdapter implements ApplyTarget {
   readonly groupId: number;
   readonly stateMachine: StateMachine;
   readonly members: MemberList;
+  readonly sharesBuffers: boolean;
   readonly #group: AppliedGroup;
   readonly #requests: ClientRequests;
   readonly #role: RoleNotifier;
@@ -49,6 +54,7 @@ export class ApplyAdapter implements ApplyTarget {
     this.groupId = group.groupId;
     this.stateMachine = group.stateMachine;
     this.members = group.members;
+    this.sharesBuffers = group.host.options.sharesBuffers === true;
     this.#requests = requests;
     this.#role = role;
   }

@@ -8,6 +8,7 @@
  * applied, because skipping an entry would make this replica diverge.
  */
 import { EMPTY_BYTES, InvariantError, RheaError } from "@rhea/common";
+import { unpooledCopy } from "../application-bytes.js";
 import { nextConfState } from "../core/index.js";
 import type { ConfChangeV2, ConfState, Entry, Message } from "../core/types.js";
 import type { SavedSnapshot, SnapshotFiles, SnapshotPosition } from "../snapshot/api.js";
@@ -35,8 +36,8 @@ export interface SnapshotToLoad {
 
 /** A task that runs between two batches, such as capturing a snapshot. */
 export interface ApplyBarrier {
-  /** Must capture the state before it returns, because the next batch may be applied right afterwards. */
-  begin(position: SnapshotPosition): void;
+  /** Returns the promise of `onSnapshotSave`, if it has called that. */
+  begin(position: SnapshotPosition): Promise<unknown> | undefined;
   /** Called instead when applying has ended permanently. */
   cancel(): void;
 }
@@ -46,6 +47,8 @@ export interface ApplyTarget {
   readonly groupId: number;
   readonly stateMachine: StateMachine;
   readonly members: MemberList;
+  /** Whether the state machine gets the log's own buffers. */
+  readonly sharesBuffers: boolean;
   /** The task of an entry that was proposed here. */
   takeTask(entry: Entry): Task | undefined;
   /** Tells the proposer of an entry that it is committed, before it is applied. */
@@ -148,7 +151,7 @@ export class Applier {
   /** Runs something when what is queued now has been applied: at once if that is nothing. */
   addBarrier(barrier: ApplyBarrier): void {
     if (this.#state === "stopped") barrier.cancel();
-    else if (this.isIdle) barrier.begin(this.positionNow());
+    else if (this.isIdle) this.#begin(barrier);
     else this.#queue.push({ kind: "barrier", barrier });
   }
 
@@ -171,7 +174,7 @@ export class Applier {
       }
       if (item.kind === "barrier") {
         this.#queue.shift();
-        item.barrier.begin(this.positionNow());
+        this.#begin(item.barrier);
         continue;
       }
       const entry = item.entries[this.#position];
@@ -188,13 +191,28 @@ export class Applier {
     }
   }
 
+  /** An entry that is applied during a save could end up in the snapshot, and be applied again after loading it. */
+  #begin(barrier: ApplyBarrier): void {
+    const saving = barrier.begin(this.positionNow());
+    const { stateMachine } = this.#target;
+    if (saving === undefined || stateMachine.appliesDuringSave === true || stateMachine.durableIndex !== undefined)
+      return;
+    // A failed save is reported by its caller, and does not stop the peer.
+    const ended = saving.then(
+      () => undefined,
+      () => undefined,
+    );
+    this.#waitFor(ended, "saving a snapshot", () => undefined);
+  }
+
   /** Applies the user entries from the present position to the next membership change. */
   #applyRun(entries: readonly Entry[]): void {
     const batch: CommittedEntry[] = [];
     while (this.#position < entries.length) {
       const entry = entries[this.#position] as Entry;
       if (entry.type !== "normal") break;
-      const { index, term, data } = entry;
+      const { index, term } = entry;
+      const data = this.#target.sharesBuffers ? entry.data : unpooledCopy(entry.data);
       this.appliedBytes += data.length;
       const task = this.#target.takeTask(entry);
       if (task?.onCommitted !== undefined) this.#target.notifyCommitted(task, index, term);

@@ -198,6 +198,11 @@ export interface RaftHostOptions {
    */
   readonly readOnly?: "safe" | "leaseBased" | undefined;
   /**
+   * Saves a copy of each entry in `apply` and another for `onApply`. The application must then never change a task, its
+   * data or the data of an applied entry, or members diverge. Default false.
+   */
+  readonly sharesBuffers?: boolean | undefined;
+  /**
    * Called once per Ready cycle after the apply step, which does not wait for asynchronous state machines: the place to
    * send replies, and to see whether an engine batch is due.
    */

@@ -236,8 +236,8 @@ export interface RaftNode {
   /** Highest index that the state machine has. */
   readonly applied: number;
   /**
-   * Proposes; at most 15 MiB of data. Throws NOT_LEADER, SERVER_BUSY, PROPOSAL_DROPPED, BATCH_TOO_LARGE, SHUTTING_DOWN
-   * at once; later outcomes reach the state machine.
+   * Proposes; at most 15 MiB of data. Throws INVALID_ARGUMENT, NOT_LEADER, SERVER_BUSY, PROPOSAL_DROPPED,
+   * BATCH_TOO_LARGE, SHUTTING_DOWN at once; later outcomes reach the state machine.
    */
   apply(task: Task): void;
   /**

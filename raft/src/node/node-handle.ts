@@ -2,6 +2,8 @@
  * The public `RaftNode` that the application gets from its host. It has no state: it translates each call into one on
  * the internal `Group`.
  */
+import { RheaError } from "@rhea/common";
+import { requireBytes, unpooledCopy } from "../application-bytes.js";
 import type { PeerId } from "../core/types.js";
 import type { NodeStatus, RaftNode, Task, ChangeOptions, NodeMetrics, PeerInfo, UserLog } from "./api.js";
 import { readUserLog } from "./clients/user-log.js";
@@ -51,7 +53,12 @@ export class NodeHandle implements RaftNode {
   }
 
   apply(task: Task): void {
-    this.group.apply(task);
+    const { data } = task;
+    requireBytes(data, "apply: data");
+    if (data.length === 0)
+      throw new RheaError("INVALID_ARGUMENT", "apply: data is empty, which marks the entry that begins a term");
+    if (this.group.host.options.sharesBuffers === true) this.group.apply(task);
+    else this.group.apply({ ...task, data: Buffer.from(data) });
   }
 
   readIndex(): Promise<void> {
@@ -94,7 +101,8 @@ export class NodeHandle implements RaftNode {
   }
 
   readCommittedUserLog(index: number): UserLog {
-    return readUserLog(this.group.log, index, this.status().committed);
+    const found = readUserLog(this.group.log, index, this.status().committed);
+    return { ...found, data: unpooledCopy(found.data) };
   }
 
   metrics(): NodeMetrics {

@@ -6,9 +6,7 @@ import type { PeerInfo } from "./peer-info.js";
 
 /** A user's proposal. */
 export interface Task {
-  /**
-   * What is replicated; must not be changed afterwards. Empty data looks like the entry that begins a leader's term.
-   */
+  /** What is replicated: 1 byte to 15 MiB. It is copied, so the caller may reuse it. */
   readonly data: Uint8Array;
   /** Passed in memory to `onApply` on the proposer, and to `onDropped` if the entry is lost. */
   readonly context?: unknown;
@@ -41,7 +39,10 @@ export interface CommittedEntry {
   readonly index: number;
   /** Term of the leader that made it. */
   readonly term: number;
-  /** Empty for the entry with which a leader begins its term: skip it, but count the index. */
+  /**
+   * A copy that the state machine may keep or change. Empty for the entry that begins a term: skip it, but count the
+   * index.
+   */
   readonly data: Uint8Array;
   /** What the proposer gave with it, if it was proposed here by this process. */
   readonly context: unknown;
@@ -74,6 +75,11 @@ export interface StateMachine {
    * has applied. Cannot be combined with the `snapshots` option. Default false.
    */
   readonly appliesUnstable?: boolean;
+  /**
+   * Whether entries are applied while `onSnapshotSave` runs, so that a long save delays no proposal. That method must
+   * then capture the whole state before its first `await`. Default false, except with `durableIndex`.
+   */
+  readonly appliesDuringSave?: boolean;
   /**
    * Applies committed entries, in order, in batches. A returned promise holds back this group's later entries until it
    * resolves. Throwing puts the group in `error` permanently.
@@ -110,10 +116,9 @@ export interface StateMachine {
   /** The leader, as far as known, changed (0: none). */
   onLeaderChange?(leader: PeerId, term: number): void;
   /**
-   * Writes a snapshot of the applied state into `directory`. State in memory has to be captured before the first
-   * `await`, as `onApply` goes on meanwhile, and the method then returns `writer.saved()`. A state machine with its own
-   * durable storage returns the position that it saved, which must reach at least its `durableIndex`. A rejection fails
-   * this one attempt only.
+   * Writes a snapshot of the applied state into `directory`. With state in memory, `onApply` waits meanwhile, and the
+   * method returns `writer.saved()`. A state machine with its own durable storage goes on applying, and returns the
+   * position that it saved, which must reach at least its `durableIndex`. A rejection fails this one attempt only.
    */
   onSnapshotSave?(directory: string, writer: SnapshotWriter): Promise<SavedSnapshot>;
   /**

@@ -36,8 +36,9 @@ export interface SnapshotWriter extends SnapshotPosition {
   /** Empty directory, as {@link SnapshotFiles.directory}; files may be written into it by any other means too. */
   readonly directory: string;
   /**
-   * Writes a whole file and remembers its name.
-   * @throws RheaError INVALID_ARGUMENT for a name that {@link SavedSnapshot.names} does not allow.
+   * Writes a whole file and remembers its name. `content` is copied before the call returns.
+   * @throws RheaError INVALID_ARGUMENT for a name that {@link SavedSnapshot.names} does not allow, or content that is
+   *   not bytes.
    */
   write(name: string, content: Uint8Array): Promise<void>;
   /**

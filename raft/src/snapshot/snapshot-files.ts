@@ -1,5 +1,6 @@
 /** Reading and writing the files of one snapshot through a disk. */
 import { readWholeFile, RheaError, type Disk } from "@rhea/common";
+import { requireBytes } from "../application-bytes.js";
 import type { SnapshotFiles, SnapshotPosition, SnapshotWriter } from "./api.js";
 
 /**
@@ -30,10 +31,12 @@ export function snapshotWriter(disk: Disk, directory: string, position: Snapshot
     directory,
     write: async (name, content) => {
       checkSnapshotFileName(name);
+      requireBytes(content, `the content of the snapshot's file ${name}`);
+      const copy = Buffer.from(content);
       const file = await disk.open(`${directory}/${name}`, { create: true, exclusive: true });
       written.push(name);
       try {
-        await file.write(0, [content]);
+        await file.write(0, [copy]);
       } finally {
         await file.close();
       }

@@ -270,6 +270,7 @@ export function grpcNet(options: GrpcNetOptions = {}): Net {
   const { key, onRefused, audit } = options;
   const keepalive = new KeepaliveMonitor();
   return {
+    isPlainText: source === undefined,
     connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, keepalive), key, dial),
     createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, audit, keepalive, ...rules }),
   };

@@ -135,6 +135,10 @@ export class GrpcServer implements RpcServer {
       });
   }
 
+  get isPlainText(): boolean {
+    return this.#options.source === undefined;
+  }
+
   trustGuests(authorities: ReadonlyMap<number, string>): void {
     if (this.#security !== undefined && this.#guests.set(authorities))
       this.#security.trustAlso(this.#guests.all().flatMap(({ anchors }) => anchors));

@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
-import { deferred } from "@rhea/common";
+import { RheaError, deferred } from "@rhea/common";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import type { SnapshotOptions } from "../api.js";
 import { rolesOf, TestCluster, type TestStore } from "../testing/test-store.js";
@@ -100,10 +100,28 @@ describe("raft host: state machines in memory", () => {
     equal(cluster.store(2).disk.journal.length, written);
   });
 
-  it("goes on applying while a snapshot is being saved, which has the state of its index", async () => {
+  it("applies nothing during a save, and goes on after one that fails", async () => {
+    await start(BY_HAND, 1);
+    await writeMany(1);
+    const store = cluster.store(1);
+    const gate = deferred();
+    store.machine().duringSave = () => gate.promise;
+    const saving = rejects(store.node().snapshot(), /no state/);
+    await cluster.time.advance(10);
+    store.node().apply({ data: Buffer.from("meanwhile") });
+    await cluster.time.advance(1_000);
+    deepEqual(store.texts(), ["w0"]);
+    gate.reject(new RheaError("INTERNAL", "no state"));
+    await driven(saving);
+    await cluster.time.advance(10);
+    deepEqual(store.texts(), ["w0", "meanwhile"]);
+  });
+
+  it("goes on applying during a save with appliesDuringSave", async () => {
     await start(BY_HAND, 1);
     await writeMany(3);
     const store = cluster.store(1);
+    Object.assign(store.machine(), { appliesDuringSave: true });
     const gate = deferred();
     store.machine().duringSave = () => gate.promise;
     const saving = store.node().snapshot();
@@ -120,6 +138,7 @@ describe("raft host: state machines in memory", () => {
     await writeMany(2);
     const node = cluster.store(1).node();
     const release: (() => void)[] = [];
+    Object.assign(cluster.store(1).machine(), { appliesDuringSave: true });
     cluster.store(1).machine().duringSave = () => new Promise((resolve) => release.push(resolve));
     const first = [node.snapshot(), node.snapshot()];
     await cluster.time.advance(10);

@@ -244,7 +244,7 @@ export class NodeSnapshots implements ScheduledGroup {
     let directory: string | undefined;
     try {
       const created = (directory = await storage.begin());
-      const isNew = await this.#betweenBatches((position) => this.#write(created, position));
+      const isNew = await this.#saveBetweenBatches(created);
       if (!isNew) await this.#discard(created);
       return this.newestIndex;
     } catch (thrown) {
@@ -259,24 +259,25 @@ export class NodeSnapshots implements ScheduledGroup {
   }
 
   /**
-   * Calls `write` between two apply batches, once a save slot is free. Resolves with false if there is nothing new to
-   * save.
+   * Saves between two apply batches, once a save slot is free. Resolves with false if there is nothing new to save.
    */
-  #betweenBatches(write: (position: SnapshotPosition) => Promise<void>): Promise<boolean> {
+  #saveBetweenBatches(directory: string): Promise<boolean> {
     const { groupId, slots } = this.#options;
     return new Promise((resolve, reject) => {
       let isRetry = false;
-      const begin = (position: SnapshotPosition): void => {
+      const begin = (position: SnapshotPosition): Promise<unknown> | undefined => {
         const isNew = position.index > this.newestIndex;
         // Take the slot last, so that a stuck state machine cannot keep it from other groups.
         const release = isNew ? slots.acquireOrRetry(retry, isRetry) : undefined;
-        if (isNew && release === undefined) return;
+        if (isNew && release === undefined) return undefined;
         if (this.#current !== undefined) this.#current.isCaptured = true;
-        if (isNew) {
-          write(position)
-            .finally(release)
-            .then(() => resolve(true), reject);
-        } else resolve(false);
+        if (!isNew) {
+          resolve(false);
+          return undefined;
+        }
+        const { written, stored } = this.#write(directory, position);
+        stored.finally(release).then(() => resolve(true), reject);
+        return written;
       };
       const cancel = (): void => reject(closing(groupId));
       const wait = (): void => this.#options.betweenBatches({ begin, cancel });
@@ -289,18 +290,22 @@ export class NodeSnapshots implements ScheduledGroup {
   }
 
   /** Has the state machine write its current state, and stores that as a snapshot. */
-  async #write(directory: string, position: SnapshotPosition): Promise<void> {
+  #write(directory: string, position: SnapshotPosition): { written: Promise<unknown>; stored: Promise<void> } {
     const { stateMachine, storage, progress, nowMs, groupId } = this.#options;
     const startMs = nowMs();
     const bytes = progress.appliedBytes;
-    const saved = await stateMachine.onSnapshotSave?.(directory, snapshotWriter(this.disk, directory, position));
-    if (saved?.index !== position.index) {
-      const what = `group ${groupId}: onSnapshotSave returned index ${saved?.index ?? 0}, not ${position.index}`;
-      throw new RheaError("INTERNAL", `${what}: return writer.saved()`);
-    }
-    await this.#add(await storage.commit(directory, saved), bytes);
-    this.#saved++;
-    this.#saveMs += nowMs() - startMs;
+    const write = async () => stateMachine.onSnapshotSave?.(directory, snapshotWriter(this.disk, directory, position));
+    const written = write();
+    const stored = written.then(async (saved) => {
+      if (saved?.index !== position.index) {
+        const what = `group ${groupId}: onSnapshotSave returned index ${saved?.index ?? 0}, not ${position.index}`;
+        throw new RheaError("INTERNAL", `${what}: return writer.saved()`);
+      }
+      await this.#add(await storage.commit(directory, saved), bytes);
+      this.#saved++;
+      this.#saveMs += nowMs() - startMs;
+    });
+    return { written, stored };
   }
 
   /** Adds a stored snapshot and prunes those that it supersedes. */

@@ -35,7 +35,11 @@ export async function saveForSending(
   try {
     const saved = await new Promise<SavedSnapshot | undefined>((resolve, reject) =>
       schedule({
-        begin: (position) => resolve(save(position)),
+        begin: (position) => {
+          const saving = save(position);
+          resolve(saving);
+          return saving;
+        },
         cancel: () => reject(new RheaError("SHUTTING_DOWN", "the group has stopped applying")),
       }),
     );

@@ -20,7 +20,7 @@ const concurrency = wholeNumber("concurrency", flags.concurrency);
 function pairs({ client }: Subject, acquirers: number, locks: number): Operation {
   const states = Array.from({ length: locks }, () => ({ token: 0, holder: undefined as Lock | undefined }));
   const idle = Array.from({ length: acquirers }, (_, i) => ({
-    lock: client.lock(`bench/lock/${i % locks}`, { leaseMs: 10_000, watchdog: true }),
+    lock: client.lock(`bench/lock/${i % locks}`, { leaseMs: 10_000 }),
     state: states[i % locks],
   }));
   return {

@@ -23,7 +23,7 @@ const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 export async function lock(context: CommandContext, name: string, command: string[], flags: LockFlags): Promise<void> {
   const leaseMs = durationMs(flags.lease, "--lease", { bare: "ms" });
   const timeoutMs = flags.wait === undefined ? undefined : durationMs(flags.wait, "--wait", { bare: "ms", minMs: 0 });
-  const held = (await context.client()).lock(name, { leaseMs, watchdog: true });
+  const held = (await context.client()).lock(name, { leaseMs });
   await held.lock({ timeoutMs, context: flags.context ?? `${hostname()}, pid ${process.pid}` });
   let code: number;
   try {

@@ -332,7 +332,11 @@ export const CACHE_RANGE = shape(RANGE_FIELDS, [
 const WAIT_NAMES = "timeout wait waitMs waitTime acquireTimeout";
 const WAIT: UnsupportedOption = { names: WAIT_NAMES, advice: "pass timeoutMs to tryLock, lock or campaign" };
 export const LOCK = shape(
-  { leaseMs: LEASE, watchdog: [unchecked, "keepAlive renew autoRenew autoExtend intervalMs"] },
+  {
+    leaseMs: LEASE,
+    watchdog: [unchecked, "keepAlive renew autoRenew autoExtend intervalMs"],
+    reentrant: [boolean, "recursive nested"],
+  },
   [WAIT],
 );
 export const RENEW_LOCK = shape({ leaseMs: LEASE, ...CALL_FIELDS }, [
@@ -360,6 +364,7 @@ export const ELECT = shape({ leaseMs: LEASE }, [
     advice: "a leader always renews its lease, every third of leaseMs",
     when: (value) => value !== true,
   },
+  { names: "reentrant", advice: "each campaign is a candidate of its own" },
 ]);
 export const ACQUIRE = shape(
   { context: [bytes, "ctx"], ...CALL_FIELDS, timeoutMs: [milliseconds, `deadline ${WAIT_NAMES}`] },

@@ -83,7 +83,8 @@ export class HeldLease {
 
   #expire(): void {
     const { leaseMs, intervalMs } = this.#options;
-    const why = intervalMs === undefined ? "is over; use a longer one, or the watchdog" : "was not renewed in time";
+    const why =
+      intervalMs === undefined ? "is over; use a longer one, or leave the watchdog on" : "was not renewed in time";
     this.lose(`its lease of ${leaseMs} ms ${why}`);
   }
 

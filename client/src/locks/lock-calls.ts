@@ -1,4 +1,5 @@
 /** Where a client's locks, elections and keep-alives are made. */
+import { RheaError } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";
 import type { ClientEnvironment } from "../environment.js";
 import { encodeKey, type Key } from "../keys.js";
@@ -28,10 +29,10 @@ export interface LockCalls extends DetachedLockCalls, LockInspectionCalls {
 /** `close` ends all holds as lost. It releases none: the work under them may still be running. */
 export function createLockCalls(
   ctx: CallContext,
-  { rng }: ClientEnvironment,
+  { rng, warn }: ClientEnvironment,
   retrying: RetryDependencies,
 ): { calls: LockCalls & RenewCalls; close(): void } {
-  const shared: LockContext = { ctx, rng, holds: new Set(), isClosed: false };
+  const shared: LockContext = { ctx, rng, holds: new Set(), contended: new Set(), warn, isClosed: false };
   const inspection = createLockInspectionCalls(ctx, retrying);
   return {
     calls: {
@@ -49,6 +50,8 @@ export function createLockCalls(
     },
     close() {
       shared.isClosed = true;
+      for (const mutex of shared.contended)
+        mutex.rejectWaiters(new RheaError("SHUTTING_DOWN", "the client was closed"));
       for (const hold of shared.holds) hold.lose("the client was closed");
     },
   };

@@ -12,10 +12,15 @@ export interface LockOptions {
   readonly leaseMs: number;
   /**
    * Renews the lease until the lock is released: every third of the lease, or every `intervalMs` (10 to four fifths of
-   * the lease). What is left of the lease must outlast a change of the region's leader, about a second. Default false:
-   * the lease is a time limit.
+   * the lease). What is left of the lease must outlast a change of the region's leader, about a second. Default true.
+   * With false, the lease is a time limit.
    */
   readonly watchdog?: boolean | { readonly intervalMs: number } | undefined;
+  /**
+   * Lets the object acquire the lock again while it holds it; each acquisition needs an `unlock`. The object is then
+   * the holder, so tasks must not share it. Default false.
+   */
+  readonly reentrant?: boolean | undefined;
 }
 
 export interface AcquireOptions {
@@ -34,6 +39,7 @@ export interface Lease {
   readonly leaseMs: number;
   /** Between renewals; undefined: there are none. */
   readonly intervalMs: number | undefined;
+  readonly isReentrant: boolean;
   /** The options of acquiring that were passed to `kv.lock` or `kv.elect`, where they have no effect. */
   readonly unused: readonly (keyof AcquireOptions)[];
 }
@@ -45,13 +51,16 @@ const MAX_INTERVAL_RATIO = 0.8;
 /** Throws INVALID_ARGUMENT. Callers without types may give nothing. */
 export function resolveLease(options: (LockOptions & AcquireOptions) | undefined): Lease {
   const leaseMs = Math.floor(numberOption(options?.leaseMs, "leaseMs", LOCK_LIMITS.minLeaseMs, LOCK_LIMITS.maxLeaseMs));
-  const watchdog = options?.watchdog ?? false;
+  const watchdog = options?.watchdog ?? true;
+  const isReentrant = options?.reentrant === true;
   const unused = ACQUIRE_OPTIONS.filter((name) => options?.[name] !== undefined);
-  if (typeof watchdog === "boolean") return { leaseMs, unused, intervalMs: watchdog ? leaseMs / 3 : undefined };
+  if (typeof watchdog === "boolean")
+    return { leaseMs, unused, isReentrant, intervalMs: watchdog ? leaseMs / 3 : undefined };
   const mostMs = Math.floor(leaseMs * MAX_INTERVAL_RATIO);
   return {
     leaseMs,
     unused,
+    isReentrant,
     intervalMs: numberOption(watchdog.intervalMs, "watchdog.intervalMs", MIN_INTERVAL_MS, mostMs),
   };
 }
@@ -70,11 +79,12 @@ export function refuseMisplaced(lease: Lease, options: AcquireOptions & Partial<
   const isRenewed = lease.intervalMs !== undefined;
   if (
     Math.floor(options.leaseMs ?? lease.leaseMs) !== lease.leaseMs ||
-    Boolean(options.watchdog ?? isRenewed) !== isRenewed
+    Boolean(options.watchdog ?? isRenewed) !== isRenewed ||
+    (options.reentrant ?? lease.isReentrant) !== lease.isReentrant
   )
     throw new RheaError(
       "INVALID_ARGUMENT",
-      "options leaseMs and watchdog cannot change when acquiring: pass them to kv.lock or kv.elect",
+      "options leaseMs, watchdog and reentrant cannot change when acquiring: pass them to kv.lock or kv.elect",
     );
 }
 

@@ -6,7 +6,7 @@
  * renewal or release names its claim, so one that arrives late cannot affect a later grant.
  */
 import { EventEmitter } from "node:events";
-import { RheaError, sleep, type ErrorCode, type Rng } from "@rhea/common";
+import { RheaError, sleep, type ErrorCode, type Rng, type TimerHandle } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
 import { ACQUIRE, CALL } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
@@ -15,6 +15,7 @@ import { quoteKey } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import { encodeHandle, type DetachedLock } from "./detached-lock.js";
 import { HeldLease, type HeldLeaseOptions } from "./held-lease.js";
+import { LocalMutex } from "./local-mutex.js";
 import { contextOf, refuseMisplaced, waitOf, type AcquireOptions, type Lease } from "./lock-options.js";
 import { LockRequests, type LockOwner } from "./lock-requests.js";
 
@@ -24,6 +25,9 @@ export interface LockContext {
   readonly rng: Rng;
   /** The active leases. */
   readonly holds: Set<HeldLease>;
+  /** The mutexes at which calls are waiting. */
+  readonly contended: Set<LocalMutex>;
+  readonly warn: ((error: RheaError) => void) | undefined;
   isClosed: boolean;
 }
 
@@ -40,6 +44,8 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_
 const PAUSE_MS = 25;
 /** A grant that took more than this share of its lease to arrive is requested again. */
 const LATE_RATIO = 0.5;
+/** A call that has waited this long for one hold of its own object may be nested in that hold. */
+const NESTING_WARNING_MS = 5_000;
 
 /** One call that acquires. */
 interface Attempt {
@@ -55,8 +61,8 @@ interface Attempt {
 }
 
 /**
- * One acquirer of a lock; made by `kv.lock`. It is reentrant, so tasks that share this object do not exclude each
- * other: give each its own. Emits `lost` with a LOCK_LOST error when its lease ends before the last `unlock`.
+ * One acquirer of a lock; made by `kv.lock`. Tasks may share it, and hold it one at a time, unless it was made with
+ * `reentrant`. Emits `lost` with a LOCK_LOST error when its lease ends before the last `unlock`.
  */
 export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   readonly #shared: LockContext;
@@ -73,8 +79,12 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   /** The most recent lease, which may have ended. */
   #hold: HeldLease | undefined;
   #fencingToken = 0;
+  #context: Buffer | undefined;
+  /** The `unlock` calls that are due. Unless the lock is reentrant, one stays due after a lost lease. */
   #depth = 0;
-  #isAcquiring = false;
+  /** Taken while a call acquires and, unless the lock is reentrant, until its `unlock`. */
+  readonly #mutex: LocalMutex;
+  #hasWarned = false;
   #owner: LockOwner | undefined;
 
   /** @internal */
@@ -83,6 +93,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     this.#shared = shared;
     this.#requests = new LockRequests(shared.ctx, key);
     this.#lease = lease;
+    this.#mutex = new LocalMutex(shared.ctx.scheduler);
     this.#acquirer = shared.rng.bytes(LOCK_LIMITS.acquirerBytes);
     this.#key = key;
     this.#name = () => quoteKey(key);
@@ -126,9 +137,12 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   }
 
   /**
-   * Takes the lock, with at least 45 % of its lease left; false if another acquirer held it for all of `timeoutMs`. If
-   * this acquirer holds it already, it is counted once more. Rejects with DEADLINE_EXCEEDED if the cluster did not
-   * answer, and with INVALID_ARGUMENT while another call on this object is still acquiring.
+   * Takes the lock, with at least 45 % of its lease left; false if it was held for all of `timeoutMs`, also by
+   * this object. Rejects with DEADLINE_EXCEEDED if the cluster did not answer, and with LOCK_LOST between the loss of a
+   * lease and its `unlock`.
+   *
+   * A `reentrant` object that holds the lock counts it once more. It rejects with INVALID_ARGUMENT while another of its
+   * calls is still acquiring.
    */
   tryLock(options: AcquireOptions = {}): Promise<boolean> {
     return this.#acquire("tryLock", options, 0);
@@ -147,24 +161,32 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
 
   /**
    * Undoes one `lock` or successful `tryLock`; the last one releases the lock. Rejects with
-   * {@link InvalidLockAcquirerError} if this acquirer does not hold it, also after a lost lease. If the cluster does
-   * not answer, the lock is given up anyway, and is free when its lease ends.
+   * {@link InvalidLockAcquirerError} if this acquirer does not hold it, also after a lost lease, when it still admits
+   * the next task. If the cluster does not answer, the lock is given up anyway, and is free when its lease ends.
    */
   async unlock(options?: CallOptions): Promise<void> {
     checkOptions(CALL, options, "unlock");
     timeoutOf(options, 0); // a wrong option must not end the hold
     const hold = this.#hold;
     if (hold?.isHeld() !== true) {
+      this.#endTurn();
       const why =
         hold?.lost?.message ?? `lock ${this.#name()} is not held by this acquirer: call lock and unlock in pairs`;
       throw new InvalidLockAcquirerError(`unlock: ${why}`, hold?.lost);
     }
-    if (--this.#depth > 0) return;
+    if (this.#depth > 1) {
+      this.#depth--;
+      return;
+    }
     // Read first: a listener of the signal may acquire again.
     const claim = this.#claim;
+    // Tasks that wait here go on after the release, so that they do not starve those of other processes.
+    const endTurn = this.#mutex.hasWaiters ? () => this.#mutex.release() : undefined;
+    if (endTurn === undefined) this.#endTurn();
+    this.#depth = 0;
     hold.release();
     // A refusal only says that the lease ended while this request was in flight.
-    await this.#release(claim, options);
+    await this.#release(claim, options).finally(endTurn);
   }
 
   /**
@@ -178,6 +200,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     const handle = encodeHandle(this.#acquirer, this.#claim);
     // Under its old identity, this object could take the lock back from the handle's holder.
     this.#acquirer = this.#shared.rng.bytes(LOCK_LIMITS.acquirerBytes);
+    this.#endTurn();
     hold.release();
     return { handle, fencingToken: this.#fencingToken, remainingMs: hold.remainingMs };
   }
@@ -189,30 +212,78 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     const [context, waitMs] = [contextOf(options), waitOf(options, defaultWaitMs)];
     if (signal?.aborted === true)
       throw new RheaError("CANCELLED", "cancelled before it was sent", { cause: signal.reason });
-    if (this.isHeld) {
+    const { clock, options: client } = this.#shared.ctx;
+    const { isReentrant } = this.#lease;
+    if (this.isHeld && isReentrant) {
       this.#depth++;
       return true;
     }
-    if (this.#isAcquiring) {
-      const advice = "await it first, or give each task its own kv.lock()";
-      throw new RheaError(
-        "INVALID_ARGUMENT",
-        `lock ${this.#name()}: another call on this object is acquiring it: ${advice}`,
-      );
-    }
-    const { clock, options: client } = this.#shared.ctx;
     const sinceMs = clock.monotonicMs();
     const untilMs = sinceMs + (waitMs === 0 ? client.timeoutMs : waitMs);
+    if (this.#mutex.tryTake()) this.#owner = undefined;
+    else if (!(await this.#waitForTurn(waitMs, signal))) return false;
     const attempt: Attempt = { context, signal, sinceMs, untilMs, next: "claim", isInDoubt: false };
-    this.#isAcquiring = true;
-    this.#owner = undefined;
+    let isGranted = false;
     try {
-      return await this.#retryUntilAcquired(attempt, waitMs > 0);
+      isGranted = await this.#retryUntilAcquired(attempt, waitMs > 0);
+      return isGranted;
     } finally {
-      this.#isAcquiring = false;
+      if (!isGranted || isReentrant) this.#mutex.release();
       // Best effort, so that others need not wait for an unused lease to expire.
       if (attempt.isInDoubt) this.#release(this.#claim, undefined).catch(() => undefined);
     }
+  }
+
+  /** Waits until the calls before this one have failed or unlocked. */
+  async #waitForTurn(waitMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+    const { contended, isClosed } = this.#shared;
+    if (isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
+    if (this.#lease.isReentrant) {
+      const why = "another call on this reentrant object is acquiring it: await it first, or give each task its own";
+      throw new RheaError("INVALID_ARGUMENT", `lock ${this.#name()}: ${why}`);
+    }
+    // The old holder's `unlock` would release a new grant. Waiting for it would hang a holder that only acquires again.
+    const lost = this.#depth > 0 ? this.#hold?.lost : undefined;
+    if (lost !== undefined)
+      throw new RheaError(
+        "LOCK_LOST",
+        `${lost.message}; its holder must call unlock before this object acquires again`,
+        { cause: lost },
+      );
+    const hold = this.#hold;
+    if (hold?.isHeld() === true)
+      this.#owner = {
+        context: Buffer.from(this.#context ?? ""),
+        fencingToken: this.#fencingToken,
+        remainingMs: hold.remainingMs,
+      };
+    if (waitMs === 0) return false;
+    const warning = this.#warnIfStuck();
+    contended.add(this.#mutex);
+    return this.#mutex.wait(waitMs, signal).finally(() => {
+      warning?.cancel();
+      if (!this.#mutex.hasWaiters) contended.delete(this.#mutex);
+    });
+  }
+
+  /** Node cannot tell a nested call from another task's, so it can only point out a wait that looks like one. */
+  #warnIfStuck(): TimerHandle | undefined {
+    const hold = this.#hold;
+    if (this.#depth === 0 || this.#hasWarned) return undefined;
+    return this.#shared.ctx.scheduler.setTimer(NESTING_WARNING_MS, () => {
+      if (this.#hold !== hold || this.#depth === 0 || this.#hasWarned) return;
+      this.#hasWarned = true;
+      const what = `lock ${this.#name()}: a call has waited ${NESTING_WARNING_MS} ms for the same object to be unlocked`;
+      const advice =
+        "if the holder itself made that call, it waits forever: nest only with kv.lock(name, { reentrant: true })";
+      this.#shared.warn?.(new RheaError("LOCK_HELD", `${what}; ${advice}`));
+    });
+  }
+
+  /** Settles the `unlock` that is due, if one is, and admits the next call. */
+  #endTurn(): void {
+    if (this.#depth > 0 && !this.#lease.isReentrant) this.#mutex.release();
+    this.#depth = 0;
   }
 
   async #retryUntilAcquired(attempt: Attempt, mayWait: boolean): Promise<boolean> {
@@ -260,6 +331,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
       throw new RheaError("DEADLINE_EXCEEDED", `lock ${this.#name()}: ${why}`);
     }
     attempt.isInDoubt = false;
+    this.#context = context;
     this.#begin(lock.claim, response.revision, requestedMs);
     return true;
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { InvalidLockAcquirerError, type ConnectOptions, type LockOptions } from "@rhea/client";
-import type { RheaError } from "@rhea/common";
+import { sleep, type RheaError } from "@rhea/common";
 import { CommandKind, type CommandInit } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { wireError, type Delivery } from "./testing/fault-proxy.js";
@@ -25,7 +25,7 @@ async function makeLocks(options: LockOptions = { leaseMs: 60_000 }, connect: Pa
 
 describe("a lock", () => {
   it("takes two requests, however deeply it is nested, and is free after the last unlock", async () => {
-    const { a, b, sent, finish, timers, time } = await makeLocks();
+    const { a, b, sent, finish, timers, time } = await makeLocks({ leaseMs: 60_000, reentrant: true });
     assert.ok(await finish(a.tryLock()));
     const { fencingToken, signal } = a;
     await finish(a.lock());
@@ -51,7 +51,7 @@ describe("a lock", () => {
   });
 
   it("is lost before its lease ends at the store, counted from the request", async () => {
-    const { a, time, proxy, lost, finish } = await makeLocks({ leaseMs: 1_000 });
+    const { a, time, proxy, lost, finish } = await makeLocks({ leaseMs: 1_000, watchdog: false });
     proxy.responseDelayMs = 400;
     await finish(a.lock());
     const { signal } = a;
@@ -72,8 +72,8 @@ describe("a lock", () => {
     assert.deepEqual([a.isHeld, signal.aborted, lost.length], [false, true, 1]);
   });
 
-  it("is kept by its watchdog over a change of leader, a split and failed renewals, and lost when none comes through @slow", async () => {
-    const { a, b, time, stores, fault, lost, finish } = await makeLocks({ leaseMs: 900, watchdog: true });
+  it("is renewed by default, over a change of leader, a split and failed renewals, and lost when none comes through @slow", async () => {
+    const { a, b, time, stores, fault, lost, finish } = await makeLocks({ leaseMs: 900 });
     await finish(a.lock());
     await stores.elect(10, 2);
     await time.advance(2_000);
@@ -133,8 +133,8 @@ describe("a lock", () => {
     assert.deepEqual([(await waiting).code, a.isHeld, lost.length, timers.size], ["SHUTTING_DOWN", false, 1, 0]);
   });
 
-  it("refuses wrong options, and two calls that acquire at once", async () => {
-    const { a, client, finish } = await makeLocks();
+  it("refuses wrong options, and two calls that acquire a reentrant one at once", async () => {
+    const { a, client, finish } = await makeLocks({ leaseMs: 60_000, reentrant: true });
     for (const options of [{ leaseMs: 99 }, { leaseMs: NaN }, { leaseMs: 1_000, watchdog: { intervalMs: 801 } }])
       assert.throws(() => client.lock("job", options), { code: "INVALID_ARGUMENT" });
     await assert.rejects(a.tryLock({ timeoutMs: -1 }), { code: "INVALID_ARGUMENT" });
@@ -142,6 +142,84 @@ describe("a lock", () => {
     const first = a.tryLock();
     await assert.rejects(a.tryLock(), { code: "INVALID_ARGUMENT" });
     assert.ok(await finish(first));
+  });
+});
+
+describe("a lock that tasks share", () => {
+  it("is held by one at a time, in order, each with its own token", async () => {
+    const { a, time, finish } = await makeLocks();
+    const steps: string[] = [];
+    const tokens = new Set<number>();
+    const task = async (name: string): Promise<void> => {
+      await a.lock();
+      steps.push(name);
+      tokens.add(a.fencingToken);
+      await sleep(time.scheduler, 100);
+      steps.push(name);
+      await a.unlock();
+    };
+    const early = [task("a"), task("b")];
+    await time.advance(50);
+    await finish(Promise.all([...early, task("c")]));
+    assert.deepEqual([steps.join(""), tokens.size], ["aabbcc", 3]);
+  });
+
+  it("refuses a second task at once, after its timeout or at its signal, and stays with the first", async () => {
+    const { a, b, finish } = await makeLocks();
+    await finish(a.lock({ context: "first" }));
+    assert.deepEqual([await a.tryLock(), String(a.owner?.context)], [false, "first"]);
+    assert.equal((await rejection(finish(a.lock({ timeoutMs: 300 })))).code, "LOCK_HELD");
+    const stop = new AbortController();
+    const cancelled = rejection(a.lock({ signal: stop.signal }));
+    stop.abort();
+    assert.deepEqual([(await cancelled).code, a.isHeld], ["CANCELLED", true]);
+    await finish(a.unlock());
+    assert.ok(await finish(b.tryLock()));
+  });
+
+  it("goes to the next task when the first gives up acquiring", async () => {
+    const { a, b, finish } = await makeLocks();
+    await finish(b.lock());
+    const [first, second] = [a.tryLock({ timeoutMs: 100 }), a.lock()];
+    assert.equal(await finish(first), false);
+    await finish(Promise.all([b.unlock(), second]));
+    assert.ok(a.isHeld);
+  });
+
+  it("admits nobody between a lost lease and its unlock, which would release the next grant", async () => {
+    const { a, time, finish } = await makeLocks({ leaseMs: 1_000, watchdog: false });
+    await finish(a.lock());
+    const waiting = a.lock();
+    await time.advance(2_000);
+    assert.equal(a.isHeld, false);
+    await assert.rejects(a.lock(), { code: "LOCK_LOST", message: /must call unlock/ });
+    await assert.rejects(a.unlock(), InvalidLockAcquirerError);
+    await finish(waiting);
+    assert.ok(a.isHeld);
+  });
+
+  it("does not starve another process", async () => {
+    const { a, b, time, finish } = await makeLocks();
+    await finish(a.lock());
+    const other = b.lock();
+    await time.advance(10);
+    const next = a.lock();
+    await finish(Promise.all([a.unlock(), other]));
+    await finish(Promise.all([b.unlock(), next]));
+  });
+
+  it("warns once of a call that may be nested, and rejects it when the client closes", async () => {
+    const { a, client, time, timers, warnings, finish } = await makeLocks();
+    await finish(a.lock());
+    const nested = [rejection(a.lock()), rejection(a.lock())];
+    await time.advance(20_000);
+    assert.deepEqual(
+      warnings.map(({ message }) => message.includes("reentrant: true")),
+      [true],
+    );
+    await client.close();
+    for (const { code } of await Promise.all([...nested, rejection(a.lock())])) assert.equal(code, "SHUTTING_DOWN");
+    assert.equal(timers.size, 0);
   });
 });
 

@@ -73,7 +73,7 @@ export class Contenders {
     // Few objects, so that commands that were given up meet later ones of the same acquirer.
     const locks = NAMES.map((name) => {
       const leaseMs = random.pick([200, 500, 1_200]);
-      const lock = client.lock(name, { leaseMs, watchdog: random.chance(0.5) });
+      const lock = client.lock(name, { leaseMs, watchdog: random.chance(0.5), reentrant: true });
       lock.on("lost", () => this.#sim.count("lost"));
       return { name, lock, leaseMs };
     });

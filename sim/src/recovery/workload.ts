@@ -75,7 +75,7 @@ export class Workload {
 
   async #drawNumbers(prefix: string): Promise<void> {
     this.#requireRising(`sequence ${prefix}`, (await this.#client.getSequence(prefix, 1)).start);
-    const lock = this.#client.lock(prefix, { leaseMs: 1_000 });
+    const lock = this.#client.lock(prefix, { leaseMs: 1_000, watchdog: false });
     await lock.lock({ timeoutMs: 1_000 });
     if (lock.fencingToken > 0) this.#requireRising(`token ${prefix}`, lock.fencingToken);
     await lock.unlock();

@@ -4,15 +4,14 @@ import { grpcNet } from "@rhea/rpc";
 import { PdMethods } from "@rhea/proto";
 import { PD, TlsCluster } from "./harness/tls-cluster.js";
 
-describe("a member with TLS that has not heard of a level with roles", () => {
+describe("a member with TLS ", () => {
   let authority: TlsCluster;
   before(() => (authority = new TlsCluster()));
   after(() => authority.close());
 
-  for (const [what, hadData, isAllowed, expected] of [
-    ["refuses a certificate without a role at its first start", false, false, "PERMISSION_DENIED"],
-    ["serves one when it is told to", false, true, "served"],
-    ["serves one when it is upgraded", true, false, "served"],
+  for (const [what, isAllowed, expected] of [
+    ["refuses a certificate without a role ", false, "PERMISSION_DENIED"],
+    ["serves one when it is told to", true, "served"],
   ] as const) {
     it(what, async () => {
       const tls = await authority.certificate("pd", PD);
@@ -27,8 +26,6 @@ describe("a member with TLS that has not heard of a level with roles", () => {
         {
           net: grpcNet({ tls }),
           logger: silentLogger,
-          hadData,
-          hasRolesLevel: () => false,
           addTo: (server) => server.unary(PdMethods.AllocId, () => Promise.resolve({})),
         },
       );

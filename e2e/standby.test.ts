@@ -2,10 +2,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import type { StandbyStatus } from "@rhea/backup";
 import type { RheaClient } from "@rhea/client";
-import { FEATURE_LEVEL } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
 import { PROGRAMS, killAll, launch, run, until, type Running } from "./harness/process.js";
@@ -13,7 +11,6 @@ import { etcdctl, itWithEtcd } from "./harness/real-etcd.js";
 
 const WAIT_MS = 120_000;
 const HOUR_MS = 3_600_000;
-const CHECK_OUT = fileURLToPath(new URL("../images/check-out.mjs", import.meta.url));
 const REFUSED = /the cluster is a standby/;
 
 type Programs = Pick<typeof PROGRAMS, "pd" | "store" | "rheactl">;
@@ -175,49 +172,5 @@ describe("a standby", function () {
     await says(west, /has data of its own/);
     assert.deepEqual(await contentOf(west.kv), [["own", Buffer.from("1")]]);
     assert.ok(!["backups", "elsewhere"].some((name) => existsSync(at(name, "sites"))));
-  });
-});
-
-describe("a pair of release 0.3.0", function () {
-  this.timeout(1_200_000);
-  afterEach(killAll);
-  const at = folderPerTest();
-
-  it("is upgraded, switches over and is drilled @long", async () => {
-    const built = await run(CHECK_OUT, ["e3aaf4e4", at("old")], { timeoutMs: 5 * WAIT_MS });
-    assert.equal(built.code, 0, built.err);
-    const [pd, store] = [at("old/pd/dist/bin/rhea-pd.js"), at("old/store/dist/bin/rhea-store.js")];
-    const old = { pd, store, rheactl: at("old/cli/dist/bin/rheactl.js") };
-    const [east, west] = await Promise.all([startSite(at(), "east", old), startSite(at(), "west", old)]);
-    const to = `--to ${at("backups")}`;
-    const switchOver = async (from: Site, next: Site) => {
-      await Promise.all([next.agent(to), from.agent(`${to} --standby`)]);
-      await serves(next);
-      await catchesUp(from);
-    };
-    try {
-      await east.kv.put("first", "1");
-      await (await east.agent(to)).says(/restorable/, WAIT_MS);
-      await west.agent(`${to} --standby`);
-      await catchesUp(west);
-      await switchOver(east, west);
-      for (const [site, flags] of [
-        [east, `${to} --standby`],
-        [west, to],
-      ] as const) {
-        await site.restart();
-        await site.agent(flags);
-        const isUpgraded = async () => (await site.kv.admin.clusterInfo()).featureLevel === FEATURE_LEVEL;
-        await until("the new feature level is active", isUpgraded, WAIT_MS);
-        await west.kv.getSequence("ids", 1);
-        await catchesUp(east);
-      }
-      await switchOver(west, east);
-      assert.deepEqual([String(await east.kv.get("first")), (await east.kv.getSequence("ids", 1)).start], ["1", 2]);
-      await west.agent(`${to} --drill`);
-      assert.equal((await west.until(({ reason }) => reason === "Drill")).epoch, 3);
-    } finally {
-      await Promise.all([east.hand.close(), west.hand.close()]);
-    }
   });
 });

@@ -16,6 +16,7 @@ import {
   type SnapshotFiles,
   type StateMachine,
 } from "@rhea/raft";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import { STORES, type Addresses, type GroupsRequest, type OpenRequest } from "./member-calls.js";
 
 function peerIdOf(group: number, storeId: number): number {
@@ -63,7 +64,7 @@ export async function openHost(request: OpenRequest, events: MemberEvents): Prom
     storeId,
     incarnation,
     bootNonce: nodeRng.bytes(16),
-    featureLevel: 1,
+    featureLevel: FEATURE_LEVEL,
     log,
     disk: nodeDisk,
     snapshotDirectory: join(directory, "snapshots"),

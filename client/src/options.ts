@@ -97,7 +97,7 @@ export interface TtlOptions {
   readonly ttlMs?: number | undefined;
   /**
    * Default false. True, in place of `ttlMs`: the key keeps its expiry, including all renewals. An absent key is
-   * created without a TTL. Needs feature level 11.
+   * created without a TTL.
    */
   readonly keepTtl?: boolean | undefined;
 }
@@ -169,7 +169,7 @@ export function timeoutOf(options: CallOptions | undefined, fallback: number): n
 export interface ConsistentReadOptions extends ReadOptions {
   /**
    * Whether the result is the state at one instant, however many regions it spans. That is the default, except with
-   * `readOnlySafe: false` or `maxStalenessMs`, and below feature level 9. False: each region, and each page of a scan,
+   * `readOnlySafe: false` or `maxStalenessMs`. False: each region, and each page of a scan,
    * is read at a moment of its own, which saves a round trip and never delays a writer.
    */
   readonly consistent?: boolean | undefined;

@@ -16,8 +16,4 @@ describe("a version", () => {
     for (const other of [undefined, 7, "", "7", "v1-0", "v1-01", "V1-1", "v1-1\n", "v1-zzzzzzzzzzz", ["v1-1"]])
       assert.throws(() => parseVersion(other, "put"), { code: "INVALID_ARGUMENT", message: /^put: / });
   });
-
-  it("is not made up for an older store's row", () => {
-    assert.throws(() => encodeVersion(1, 0), { code: "VERSION_UNSUPPORTED" });
-  });
 });

@@ -2,8 +2,6 @@
  * A version is the cluster's id and the revision that wrote a value. The revision of a key's region only rises. The id
  * tells apart clusters that were restored from one backup, whose revisions may meet.
  */
-import { RheaError } from "@rhea/common";
-import { VERSIONS_LEVEL, needsLevel } from "@rhea/proto";
 import { mismatch } from "./arguments/checks.js";
 
 /** Identifies one write of a key, and never repeats for that key. Opaque: compare versions only for equality. */
@@ -26,15 +24,7 @@ const FORMAT = /^v([\da-z]{1,11})-([\da-z]{1,11})$/;
 
 export const isVersion = (value: unknown): boolean => typeof value === "string" && FORMAT.test(value);
 
-/** The error for a store whose build has no versions. */
-export function versionsUnsupported(cause?: unknown): RheaError {
-  const message = needsLevel("using versions or lock checks", VERSIONS_LEVEL);
-  return new RheaError("VERSION_UNSUPPORTED", message, { cause });
-}
-
-/** Throws VERSION_UNSUPPORTED for revision 0, which is what an older store reports. */
 export function encodeVersion(clusterId: number, revision: number): Version {
-  if (revision === 0) throw versionsUnsupported();
   return `v${clusterId.toString(RADIX)}-${revision.toString(RADIX)}`;
 }
 

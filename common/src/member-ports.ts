@@ -1,7 +1,6 @@
 /**
  * Opens the two ports of a store or PD member: the client port, and the peer port for raft and membership, which a
- * firewall can close to clients. Until the cluster reaches `ROLES_LEVEL`, the client port serves the peer methods too,
- * because older processes know only that port.
+ * firewall can close to clients.
  */
 import type { ConfigOf } from "./config.js";
 import { RheaError } from "./errors.js";
@@ -85,37 +84,17 @@ export interface MemberPorts {
 export interface MemberServices extends Pick<ServerRules, "isRevoked"> {
   readonly net: Net;
   readonly logger: Logger;
-  /** Whether the cluster has reached `ROLES_LEVEL`, from which all processes have a role and use the peer port. */
-  readonly hasRolesLevel: () => boolean;
-  /** False at the process's first start, and when a failed first start is repeated. */
-  readonly hadData: boolean;
-  /**
-   * Registers the services on each port. The peer port has all methods too, because older stores use one address for
-   * everything.
-   */
+  /** Registers the services on each port. The peer port has all methods, because stores call each other there. */
   addTo(server: RpcServer): void;
   /** The CAs of guests (other clusters that share this PD), by cluster id. */
   readonly guests?: ReadonlyMap<number, string>;
   /** Set if peers have no way to discover a second port. */
   readonly hasOnePort?: boolean;
-  /**
-   * Without PD, the feature level may never rise, so a cluster key is enforced from the start unless `insecure` is set.
-   */
-  readonly isWithoutPd?: boolean;
 }
 
 /** Listens. Throws UNAVAILABLE where an address is taken. */
 export async function openMemberPorts(config: PortsConfig, services: MemberServices): Promise<MemberPorts> {
-  const { hasRolesLevel } = services;
-  // An upgrade reissues certificates first, so a new process can require roles before it learns the feature level.
-  const startsWithRoles = !services.hadData && config["tls.certFile"] !== undefined;
-  const hasKey = config.clusterKeyFile !== undefined && config["tls.certFile"] === undefined;
-  const requiresKey = (services.isWithoutPd === true || !services.hadData) && hasKey && config.insecure !== true;
-  const rules = {
-    requiresRoles: () => (startsWithRoles || requiresKey || hasRolesLevel()) && config["tls.allowWithoutRole"] !== true,
-    isUpgraded: services.hadData && !requiresKey && !hasRolesLevel(),
-    isRevoked: services.isRevoked,
-  };
+  const rules = { requiresRoles: () => config["tls.allowWithoutRole"] !== true, isRevoked: services.isRevoked };
   const clients = services.net.createServer(rules);
   if (services.guests !== undefined) clients.trustGuests?.(services.guests);
   const peers = services.hasOnePort === true ? undefined : services.net.createServer(rules);
@@ -124,9 +103,7 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
   };
   let raftAddress = "";
   const refusal = (path: string) =>
-    peers && hasRolesLevel()
-      ? new RheaError("PERMISSION_DENIED", `${path} is not served on the clients' port: call ${raftAddress}`)
-      : undefined;
+    peers && new RheaError("PERMISSION_DENIED", `${path} is not served on the clients' port: call ${raftAddress}`);
   try {
     services.addTo(rejectPeerMethods(clients, refusal));
     const bound = await clients.listen(config.address);

@@ -4,7 +4,7 @@
  */
 import type { ConnectOptions } from "@rhea/client";
 import { RheaError, crc32, isLoopbackAddress, tlsFiles, type TlsFiles } from "@rhea/common";
-import { EMBEDDED_LEVEL, STORE_CONFIG, type FakePd, type InitialRegion, type StoreConfig } from "@rhea/store";
+import { STORE_CONFIG, type FakePd, type InitialRegion, type StoreConfig } from "@rhea/store";
 import type { Settings } from "./options.js";
 
 /** The address of a node without a port. No connection is ever made to it. */
@@ -177,7 +177,7 @@ function planFixed(settings: Settings): FixedPlan {
     name,
     address,
     layout,
-    fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: EMBEDDED_LEVEL },
+    fakePd: { clusterId, stores, regions, initialState: "new" },
     security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),
     client: { clusterId, stores: layout.initialServerList, ...readsOf(settings), ...timeoutOf(settings) },
   };

@@ -1,4 +1,7 @@
-/** The formats of password hashes: bcrypt, as in etcd, and scrypt, which keyspaces store below feature level 8. */
+/**
+ * The formats of password hashes: bcrypt, as in etcd, and scrypt, for passwords that are too long for bcrypt or were
+ * set by early releases.
+ */
 import { toLatin1, type Rng } from "@rhea/common";
 
 /** Resolves to the hash in bcrypt's text format. `salt` is the start of such a text, up to the digest. */

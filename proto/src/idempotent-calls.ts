@@ -42,10 +42,10 @@ export type IdempotentLockResult =
   | { readonly handle: string; readonly fencingToken: number; readonly remainingMs: number }
   | { readonly handle?: undefined; readonly fencingToken: number };
 
-/** From feature level 12. Calls reject with IDEMPOTENCY_KEY_REUSED and IDEMPOTENCY_KEY_EXPIRED. */
+/**  Calls reject with IDEMPOTENCY_KEY_REUSED and IDEMPOTENCY_KEY_EXPIRED. */
 export interface IdempotentCalls {
-  /** Binds the key to its fingerprint in the whole cluster. `target`: a key that the request names, if it has one. */
-  claim(key: IdempotencyKey, target: Uint8Array | undefined): Promise<void>;
+  /** Binds the key to its fingerprint in the whole cluster.  */
+  claim(key: IdempotencyKey): Promise<void>;
   /** Acquires a lock for a detached holder. `remainingMs` is current, also for a repeat. */
   lock(key: IdempotencyKey, target: Uint8Array, options: IdempotentLockOptions): Promise<IdempotentLockResult>;
 }

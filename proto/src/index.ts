@@ -23,59 +23,8 @@ export {
   numbersOutOfRange,
   type ClusterSettingName,
 } from "./cluster-settings.js";
-export {
-  BACKUP_PACKS_LEVEL,
-  BASE_LEVEL,
-  BOUNDED_READS_LEVEL,
-  CHANGELOG_LEVEL,
-  EMBEDDED_LEVEL,
-  EXPIRY_INDEX_LEVEL,
-  EXTENDED_WRITES_LEVEL,
-  FEATURE_LEVEL,
-  GUESTS_LEVEL,
-  KEYSPACES_LEVEL,
-  KEYSPACE_AUTH_LEVEL,
-  KEYSPACE_CLIENTS_LEVEL,
-  CREDENTIALS_LEVEL,
-  KEYSPACE_REPLACE_LEVEL,
-  KEYSPACE_REPLAY_LEVEL,
-  KEY_CHECK_LEVEL,
-  LATENCY_PING_LEVEL,
-  LEARNERS_LEVEL,
-  HANDLERS_LEVEL,
-  IDEMPOTENCY_LEVEL,
-  LOCKS_LEVEL,
-  LOCK_INSPECTION_LEVEL,
-  MANUAL_ALARM_LEVEL,
-  REVISION_SAMPLES_LEVEL,
-  QUOTA_ALARM_LEVEL,
-  MERGE_LEVEL,
-  PACKS_LEVEL,
-  PLACEMENT_WAIT_LEVEL,
-  PROCEDURES_LEVEL,
-  RAISE_LEVEL,
-  RANGE_CHECKS_LEVEL,
-  RANGE_TOMBSTONES_LEVEL,
-  RENEW_LEVEL,
-  REPAIRED_ENGINE_LEVEL,
-  ROLES_LEVEL,
-  SESSION_EXPIRY_LEVEL,
-  SEVERAL_CHILDREN_LEVEL,
-  SIZE_SAMPLE_LEVEL,
-  SMALL_RESULTS_LEVEL,
-  SNAPSHOTS_LEVEL,
-  STEP_BATCHES_LEVEL,
-  TRANSACTIONS_LEVEL,
-  TRANSACTION_IDS_LEVEL,
-  DRILL_LEVEL,
-  STANDBY_LEVEL,
-  TTL_CHECKS_LEVEL,
-  TTL_LEVEL,
-  VERIFY_LEVEL,
-  VERSIONS_LEVEL,
-  WEIGHTS_LEVEL,
-  needsLevel,
-} from "./feature-level.js";
+export * from "./feature-level.js";
+export { rulesAt } from "./legacy/rules.js";
 export { TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "./tenant-weight.js";
 export {
   ALL_KEYSPACES,
@@ -88,7 +37,7 @@ export {
   keyspaceRange,
 } from "./keyspaces.js";
 export { MAX_REVOCATIONS, RevocationList } from "./revocations.js";
-export { clientSettingsOf, needsClientsLevel } from "./keyspace-clients.js";
+export { clientSettingsOf } from "./keyspace-clients.js";
 export {
   LIMITS,
   LOCK_LIMITS,
@@ -104,7 +53,7 @@ export {
 } from "./limits.js";
 export { callsIn, getsOf, idInPack, isPackOfGets, isPackOfPuts, putsOf } from "./packs.js";
 export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
-export { decodeLoggedCommand } from "./logged-command.js";
+export { decodeLoggedCommand } from "./legacy/logged-command.js";
 export { RAFT_TYPES } from "./raft-types.js";
 export { RangeDigest, highestKeyOf, isRangeCheck, lastKeyBelow } from "./range-check.js";
 export {
@@ -139,7 +88,7 @@ export {
 } from "./idempotent-calls.js";
 export { STANDBY_CALLS, standbyCallsOf, type StandbyCalls, type StoredRow } from "./standby-calls.js";
 export { CHECK_GATE, DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE, awaitsPrimaryCheck } from "./standby.js";
-export { OPENING_PHASES, PROTOCOL_VERSION, UNKNOWN_TXN_OPS } from "./store-protocol.js";
+export { OPENING_PHASES, PROTOCOL_VERSION } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";

@@ -11,8 +11,3 @@ export function clientSettingsOf(settings: KeyspaceSettingsInit | null | undefin
     clientNames: settings?.clientNames?.names ?? [],
   };
 }
-
-/** Whether any differs from its default, so that a store below KEYSPACE_CLIENTS_LEVEL would drop it. */
-export function needsClientsLevel(settings: KeyspaceSettingsInit | null | undefined): boolean {
-  return JSON.stringify(clientSettingsOf(settings)) !== JSON.stringify(clientSettingsOf(null));
-}

@@ -19,13 +19,13 @@ interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** For administrators, from feature level 11. Keys are Latin-1. */
+/** For administrators. Keys are Latin-1. */
 export interface StandbyCalls {
   /** Closes PD's restore gate. Resolves to a Unix time above that of every timestamp which PD has issued. */
   closeGate(generation: number, options: CallOptions & { readonly force?: boolean }): Promise<number>;
   /** Rejects with OPERATION_REFUSED if the gate was closed at a later generation. */
   openGate(generation: number, options: CallOptions & { readonly isDrill?: boolean }): Promise<void>;
-  /** Lets stores serve that have started closed. With `hasStandby`, they start closed again. From feature level 12. */
+  /** Lets stores serve that have started closed. With `hasStandby`, they start closed again.  */
   confirmPrimary(hasStandby: boolean, options: CallOptions): Promise<void>;
   /** The fences of the regions in a range, in any order. */
   fences(range: KeyRange, options: CallOptions): Promise<Fence[]>;

@@ -4,7 +4,7 @@
  * point.
  */
 import { RheaError, backoffMs, type Environment } from "@rhea/common";
-import { BACKUP_PACKS_LEVEL, LAST_POINT_WAIT_MS } from "@rhea/proto";
+import { LAST_POINT_WAIT_MS } from "@rhea/proto";
 import { compactRepository } from "../repository/compaction.js";
 import type { Manifest } from "../repository/manifest.js";
 import { entryNamed, parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
@@ -252,9 +252,11 @@ export class BackupAgent {
       await runIfDue("retention", Math.min(HOUR_MS, retentionMs), () => this.#expire(clusterId));
     const { store } = this.#options.repository;
     const compact = () => compactRepository(store, this.#maintenanceOptions(clusterId));
-    if (store.usesInodes !== true) await runIfDue("compaction", SUMMARY_INTERVAL_MS, compact);
-    else if ((this.#metadata?.featureLevel ?? 0) >= BACKUP_PACKS_LEVEL)
-      await runIfDue("compaction", ROUNDS_PER_PACKING * intervalMs, compact);
+    await runIfDue(
+      "compaction",
+      store.usesInodes === true ? ROUNDS_PER_PACKING * intervalMs : SUMMARY_INTERVAL_MS,
+      compact,
+    );
     if (this.#needsBase()) await runIfDue("base", intervalMs, () => this.#buildBase());
     else this.#failures.clear("base");
     if (env.clock.monotonicMs() >= this.#dueMs.fullPass) {

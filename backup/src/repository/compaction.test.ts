@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
-import { BACKUP_PACKS_LEVEL } from "@rhea/proto";
 import { loadNewestChain } from "../agent/resume.js";
 import { Verifier } from "../agent/verifier.js";
 import { nodeObjectCodec } from "../env-node/index.js";
@@ -166,16 +165,5 @@ describe("packs in a directory @slow", function () {
     await assert.rejects(verifyPoint(repository), new RegExp(`00000001.pack .* --id ${points[99]!.id}`));
     for (const name of later) await store.delete(name);
     await assert.rejects(archivedRows(repository), /0000000204-.* is missing/);
-  });
-
-  it("are written by the agent only once older builds are excluded", async () => {
-    const { time, repository, names, startAgent } = await longChain();
-    const metadata = { timeMs: 1, featureLevel: BACKUP_PACKS_LEVEL - 1, config: {}, timestamp: "9" };
-    startAgent({ repository, readMetadata: async () => ({ ...metadata }) });
-    for (const packs of [0, 2]) {
-      await time.advance(7_000);
-      assert.equal((await names()).filter(isPackName).length, packs);
-      metadata.featureLevel++;
-    }
   });
 });

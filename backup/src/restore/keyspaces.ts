@@ -4,7 +4,7 @@
  */
 import { RheaError } from "@rhea/common";
 import type { KeyspaceContents } from "@rhea/etcd/files";
-import { KEYSPACE_LOAD_LIMITS, KEYSPACE_REPLACE_LEVEL, KeyspaceState, keyspaceAt } from "@rhea/proto";
+import { KEYSPACE_LOAD_LIMITS, KeyspaceState, keyspaceAt } from "@rhea/proto";
 import type { KeyspaceInfo, KeyspaceSettingsInit } from "@rhea/proto";
 import { incarnationsSince, missingKeyspace, type Incarnation } from "../history/keyspace-history.js";
 import { earliestTimeOf } from "../repository/data-order.js";
@@ -24,8 +24,6 @@ export interface KeyspaceCreation {
   readonly contents: KeyspaceContents;
   readonly settings: KeyspaceSettingsInit;
   readonly owner: string;
-  /** The cluster can replace a keyspace in one step. */
-  readonly isAtomic: boolean;
 }
 
 export interface KeyspaceStep {
@@ -125,13 +123,11 @@ function firstRevision(context: PlanContext, { name, live }: Candidate, served: 
     ...served.map(({ revision, timeMs }) =>
       above(revision, base + perMs * Math.max(0, nowMs - Math.min(timeMs, latestMs))),
     ),
-    above(live?.revision ?? 0, canReplace(context) ? (request.revisionMargin ?? 0) : base),
+    above(live?.revision ?? 0, request.revisionMargin ?? 0),
   );
   if (first <= KEYSPACE_LOAD_LIMITS.revision) return first;
   throw new RheaError("INVALID_ARGUMENT", `keyspace ${name} would begin at revision ${first}: lower --revision-margin`);
 }
-
-const canReplace = ({ target }: PlanContext): boolean => target.info.featureLevel >= KEYSPACE_REPLACE_LEVEL;
 
 function planLoad(context: PlanContext, candidate: Candidate, incarnations: Incarnations): KeyspaceStep {
   const { request, source, warnings } = context;
@@ -160,14 +156,9 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
   const tokenTtlMs = live?.settings?.tokenTtlMs ?? last.settings?.tokenTtlMs;
   const settings = { ...archived.settings, clientCas, clientNames, passwordLogin, tokenTtlMs };
   const owner = scope.kind === "keyspace" ? (scope.owner ?? live?.owner ?? "") : archived.owner;
-  const isAtomic = canReplace(context);
-  if (scope.kind === "keyspace" && live !== undefined && !isAtomic)
-    warnings.push(
-      `keyspace ${name} is deleted first, because the cluster is below feature level ${KEYSPACE_REPLACE_LEVEL}: stop its clients and health checks`,
-    );
   if (scope.kind === "keyspace" && archived.keyCount === 0)
     warnings.push(`keyspace ${from} has no keys at this point: see rheactl backup history --keyspace ${from}`);
-  const load = { contents: { ...archived, auth }, settings, owner, authTimeMs, revision, isAtomic };
+  const load = { contents: { ...archived, auth }, settings, owner, authTimeMs, revision };
   return { name, action: live === undefined ? "create" : "replace", live, load };
 }
 
@@ -183,7 +174,7 @@ async function planClose(context: PlanContext, { name, archived, live }: Candida
   const newest = await readKeyspace(context.source.newest, name);
   const successor = newest !== undefined && originOf(newest) === originOf(archived) ? newest : undefined;
   const settings = (wasInUse(live) ? live : successor)?.settings ?? {};
-  const placeholder = { contents: archived, settings, owner: archived.owner, isAtomic: canReplace(context) };
+  const placeholder = { contents: archived, settings, owner: archived.owner };
   return { name, action: "close", live, placeholder };
 }
 

@@ -28,8 +28,7 @@ export async function restoreKeyspaces(
       const live = await createForLoading(dependencies, step, placeholder);
       // Replace the placeholder once, because clients and later restores recognize an unfinished rollback by
       // `replaced`.
-      if (live.replaced === null && placeholder.isAtomic)
-        await createForLoading(dependencies, { ...step, live }, placeholder);
+      if (live.replaced === null) await createForLoading(dependencies, { ...step, live }, placeholder);
     } else if (load === undefined) await deleteAndWait(dependencies, await describeExisting(dependencies, step));
   }
   const queue = new TaskQueue({ concurrency: CONCURRENT_LOADS, failsFast: true });
@@ -86,13 +85,13 @@ async function waitUntilCleared(dependencies: RestoreDependencies, { name, id, b
 }
 
 async function createForLoading(dependencies: RestoreDependencies, step: KeyspaceStep, load: KeyspaceCreation) {
-  const { contents, owner, isAtomic } = load;
+  const { contents, owner } = load;
   // A keyspace may have been over its quota, so the quota applies only once it is loaded.
   const settings = { ...load.settings, quotaBytes: KEYSPACE_SETTINGS.quotaBytes.max };
-  const originId = isAtomic ? (contents.originId ?? contents.id) : undefined;
+  const originId = contents.originId ?? contents.id;
   for (let attempt = 1; ; attempt++) {
     const live = await describeExisting(dependencies, step);
-    const replacesId = isAtomic && live?.state !== KeyspaceState.KEYSPACE_DELETING ? live?.id : undefined;
+    const replacesId = live?.state !== KeyspaceState.KEYSPACE_DELETING ? live?.id : undefined;
     if (replacesId === undefined) await deleteAndWait(dependencies, live);
     try {
       const keyspace = { forLoading: true, settings, owner, originId, replacesId };

@@ -5,7 +5,6 @@ import {
   KeyspaceState,
   NOT_CHECKED,
   NOT_PRIMARY,
-  RAISE_LEVEL,
   STANDBY_GATE,
   awaitsPrimaryCheck,
   type ClusterInfoResponse,
@@ -60,16 +59,7 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
 /** Throws if the cluster cannot take this restore, whatever its data. */
 export async function inspectTarget(client: RheaClient, scope: RestoreScope): Promise<RestoreTarget> {
   const { admin } = client;
-  let info = await admin.clusterInfo();
-  if (!info.bootstrapped && info.featureLevel < RAISE_LEVEL) {
-    // A new cluster gets its feature level with its first store. A read waits for that store.
-    await client.scan({ limit: 1, returnValue: false });
-    info = await admin.clusterInfo();
-  }
-  if (info.featureLevel < RAISE_LEVEL) {
-    const why = `the cluster is at feature level ${info.featureLevel}, and a restore needs ${RAISE_LEVEL}`;
-    throw new RheaError("VERSION_UNSUPPORTED", `${why}: upgrade all stores and PD members`);
-  }
+  const info = await admin.clusterInfo();
   if (info.restore?.backup === STANDBY_GATE)
     throw new RheaError("OPERATION_REFUSED", awaitsPrimaryCheck(info) ? NOT_CHECKED : NOT_PRIMARY);
   if (info.restore !== null && scope.kind !== "cluster")

@@ -1,7 +1,7 @@
 /** Makes an empty cluster a standby. A refusal leaves the cluster and the location as they were. */
 import { RheaError } from "@rhea/common";
 import { ROW } from "@rhea/etcd/files";
-import { FenceMode, STANDBY_LEVEL, keyspaceOfKey, keyspaceRange, needsLevel } from "@rhea/proto";
+import { FenceMode, keyspaceOfKey, keyspaceRange } from "@rhea/proto";
 import { listChains } from "../repository/catalog.js";
 import type { Manifest } from "../repository/manifest.js";
 import type { Repository } from "../repository/restore-point.js";
@@ -68,8 +68,6 @@ export async function join(
 ): Promise<void> {
   const info = await site.client.admin.clusterInfo(site.call);
   const { clusterId, featureLevel } = info;
-  if (featureLevel < STANDBY_LEVEL)
-    throw refusal("VERSION_UNSUPPORTED", needsLevel("a standby", STANDBY_LEVEL, featureLevel));
   if (isBeingRestored(info) || (await hasData(site))) throw hasOtherData();
   const point = await newestPoint(repository, clusterId, sourceClusterId);
   requireLevelOf(point, featureLevel);

@@ -7,7 +7,6 @@
 import type { CallOptions, RheaClient } from "@rhea/client";
 import { RheaError, type Clock, type ErrorCode } from "@rhea/common";
 import {
-  DRILL_LEVEL,
   DRILL_MARK,
   FenceMode,
   PrimaryCheck,
@@ -64,11 +63,7 @@ export class LocalSite {
   }
 
   async load(): Promise<void> {
-    const [fence] = await this.calls.fences(FIRST_REGION, this.call).catch((thrown: unknown) => {
-      // The stores are too old to have a record.
-      if (this.stored === undefined && RheaError.from(thrown).code === "VERSION_UNSUPPORTED") return [];
-      throw thrown;
-    });
+    const [fence] = await this.calls.fences(FIRST_REGION, this.call);
     if (fence?.generation !== this.generation) this.mode = undefined;
     this.stored = fence?.record ? decodeSite(fence.record) : undefined;
     this.generation = fence?.generation ?? 0;
@@ -86,9 +81,8 @@ export class LocalSite {
 
   /** Lets the stores of a promoted standby serve. They start closed from now on. */
   async confirmPrimary(): Promise<void> {
-    const { featureLevel, primaryCheck } = await this.client.admin.clusterInfo(this.call);
-    if (featureLevel >= DRILL_LEVEL && primaryCheck !== PrimaryCheck.CHECK_PASSED)
-      await this.calls.confirmPrimary(true, this.call);
+    const { primaryCheck } = await this.client.admin.clusterInfo(this.call);
+    if (primaryCheck !== PrimaryCheck.CHECK_PASSED) await this.calls.confirmPrimary(true, this.call);
   }
 
   /** Undefined deletes the record. */

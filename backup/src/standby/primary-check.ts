@@ -1,5 +1,5 @@
 /** Decides whether the stores of a cluster with a standby may open after their start (docs/internals/standby.md). */
-import { DRILL_LEVEL, PrimaryCheck, type ClusterInfoResponse } from "@rhea/proto";
+import { PrimaryCheck, type ClusterInfoResponse } from "@rhea/proto";
 import { pause } from "../agent/cancellation.js";
 import { SiteReader, bestInformed, currentEpoch, putSiteObject, siteOf, type SiteRecord } from "../repository/sites.js";
 import type { LocalSite } from "./local-site.js";
@@ -39,7 +39,7 @@ export class PrimaryChecker {
   async check(site: LocalSite, earlier: Found): Promise<void> {
     const info = await site.client.admin.clusterInfo(site.call);
     const outcome = outcomeOf(info, site.stored, earlier);
-    if (outcome === undefined || outcome === info.primaryCheck || info.featureLevel < DRILL_LEVEL) return;
+    if (outcome === undefined || outcome === info.primaryCheck) return;
     if (info.primaryCheck === PrimaryCheck.CHECK_PENDING) await this.#probe(info.clusterId);
     // Only a read from after the stores' start counts, and only for as long as a failover waits for the primary.
     const reader = new SiteReader(this.#options.repository);

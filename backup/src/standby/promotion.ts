@@ -2,7 +2,7 @@
  * Turns a standby into the primary. Once its record says `Promoting`, the rest needs no location, and is repeatable.
  */
 import { decodeRowBlock } from "@rhea/common";
-import { DRILL_LEVEL, FenceMode, ROW_KINDS, defaultMargins, needsLevel, type StoredRow } from "@rhea/proto";
+import { FenceMode, ROW_KINDS, defaultMargins, type StoredRow } from "@rhea/proto";
 import { listHeads } from "../repository/chain.js";
 import { entryNamed, parseChain } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";
@@ -116,9 +116,6 @@ export async function finishPromotion(site: LocalSite): Promise<void> {
 
 /** A drill begins no epoch. Its position only says where its data came from. */
 export async function beginDrill(site: LocalSite): Promise<void> {
-  const { featureLevel } = await site.client.admin.clusterInfo(site.call);
-  if (featureLevel < DRILL_LEVEL)
-    throw refusal("VERSION_UNSUPPORTED", needsLevel("a drill", DRILL_LEVEL, featureLevel));
   await site.update({ role: "Drill", promotedRevision: await prepare(site, []) });
 }
 

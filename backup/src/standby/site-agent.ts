@@ -221,7 +221,6 @@ export class SiteAgent {
     if (published?.role === "Promoting") return site.replace(published);
     if (published !== undefined) return site.replace({ ...published, position: undefined, applying: undefined });
     if (sites.some(({ groupId }) => groupId === clusterId)) {
-      // Below feature level 11 the record is refused, and the gate is all that can stop clients.
       await this.#closeIfSuperseded(site, sites);
       const epochs = [currentEpoch({ groupId: clusterId, epochs: [] })];
       return site.replace({ groupId: clusterId, clusterId, role: "Primary", wantsPrimary: !isStandby, epochs });

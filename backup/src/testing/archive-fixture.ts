@@ -1,5 +1,6 @@
 import { RheaError, silentLogger } from "@rhea/common";
 import { VirtualTime, createRandom } from "@rhea/testkit";
+import { MIN_LEVEL } from "@rhea/proto";
 import { BackupAgent, type AgentOptions } from "../agent/agent.js";
 import { ChainWriter, type ChainWriterOptions } from "../agent/chain-writer.js";
 import { backupOnce } from "../agent/once.js";
@@ -53,7 +54,7 @@ export function archiveFixture() {
   const env = { clock: time.clock, scheduler: time.scheduler, rng: createRandom(1), logger };
   const readMetadata = async () => ({
     timeMs: time.clock.wallMs(),
-    featureLevel: 8,
+    featureLevel: MIN_LEVEL,
     config: { replicas: 3 },
     timestamp: "9",
   });

@@ -225,7 +225,7 @@ export async function scan(context: CommandContext, options: ScanCommandOptions)
   const { start, end } = rangeOf(options);
   const limit = optionalNumber(options.limit, "--limit");
   const client = await context.client();
-  const entries = scanEntries(context, client, {
+  const entries = scanEntries(client, {
     start,
     end,
     limit,

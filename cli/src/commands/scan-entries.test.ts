@@ -7,11 +7,11 @@ import { fakeClient } from "../testing/fake-client.js";
 import { rheactl } from "../testing/command-run.js";
 
 /** Returns the exit code, and whether each pass asked for one instant. `failure` ends the first pass. */
-async function passesOf(line: string, failure?: "VERSION_UNSUPPORTED" | "SNAPSHOT_EXPIRED", cwd = ".") {
+async function passesOf(line: string, failure?: "SNAPSHOT_EXPIRED", cwd = ".") {
   const passes: boolean[] = [];
   async function* iterator(options?: IteratorOptions) {
     const code = passes.push(options?.consistent === true) === 1 ? failure : undefined;
-    if (code !== "VERSION_UNSUPPORTED") yield { key: Buffer.from("a"), value: Buffer.from(String(passes.length)) };
+    yield { key: Buffer.from("a"), value: Buffer.from(String(passes.length)) };
     if (code !== undefined) throw new RheaError(code, "scripted");
   }
   const { code } = await rheactl(line, { cwd, connect: async () => ({ ...fakeClient(new Map()), iterator }) });
@@ -22,10 +22,9 @@ describe("the entries of scan and export", () => {
   const inFolder = folderPerTest();
 
   for (const line of ["scan", "export --no-sequences"]) {
-    it(`are of one instant, unless the user opts out or the cluster is too old (${line})`, async () => {
+    it(`are of one instant, unless the user opts out  (${line})`, async () => {
       assert.deepEqual(await passesOf(line), [0, [true]]);
       assert.deepEqual(await passesOf(`${line} --no-consistent`), [0, [false]]);
-      assert.deepEqual(await passesOf(line, "VERSION_UNSUPPORTED"), [0, [true, false]]);
     });
   }
 

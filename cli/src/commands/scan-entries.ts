@@ -1,18 +1,14 @@
 /** Streams the entries of a range for `scan` and `export`. */
 import type { Entry, IteratorOptions, RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { SNAPSHOTS_LEVEL } from "@rhea/proto";
-import { warn } from "../diagnostics.js";
-import type { CommandContext } from "./context.js";
 
 /** Each page takes a round trip. Stores also end a page at 1 MiB. */
 const PAGE_ROWS = 10_000;
 /** A scan up to this limit is read whole, which involves only the regions that it needs. */
 const SHORT_ROWS = 100;
 
-/** By default they are of one instant, if the cluster supports that. Throws SNAPSHOT_EXPIRED. */
+/** By default they are of one instant. Throws SNAPSHOT_EXPIRED. */
 export async function* scanEntries(
-  context: CommandContext,
   client: RheaClient,
   { consistent = true, ...range }: Omit<IteratorOptions, "versions">,
 ): AsyncGenerator<Entry> {
@@ -24,13 +20,8 @@ export async function* scanEntries(
     yield* client.iterator({ ...range, consistent, bufSize: PAGE_ROWS });
   } catch (cause) {
     const { code } = RheaError.from(cause);
-    if (code === "SNAPSHOT_EXPIRED") {
-      const why = "a store failed while it held a part of the snapshot, so the output is incomplete";
-      throw new RheaError(code, `${why}: repeat the command, or pass --no-consistent`, { cause });
-    }
-    // Taking the snapshot failed, so no entry has been given yet.
-    if (code !== "VERSION_UNSUPPORTED" || !consistent) throw cause;
-    warn(context, `the cluster is below feature level ${SNAPSHOTS_LEVEL}, so the keys are not read at one instant`);
-    yield* client.iterator({ ...range, bufSize: PAGE_ROWS });
+    if (code !== "SNAPSHOT_EXPIRED") throw cause;
+    const why = "a store failed while it held a part of the snapshot, so the output is incomplete";
+    throw new RheaError(code, `${why}: repeat the command, or pass --no-consistent`, { cause });
   }
 }

@@ -44,15 +44,6 @@ describe("rheactl export", () => {
     for (const rest of [".", "missing/out", "-o yaml"]) assert.equal((await run(`export ${rest}`)).code, 2, rest);
   });
 
-  it("fails before any output if stores cannot list sequences, unless they are left out", async () => {
-    client.sequences = () => {
-      throw new RheaError("VERSION_UNSUPPORTED", "read kind 10 is not known to this store");
-    };
-    const { out, err } = await run("export");
-    assert.match(out + err, /^error VERSION_UNSUPPORTED: .*--no-sequences/);
-    assert.match((await run("export --no-sequences")).err, /^exported 1 keys.*not included: sequences,/);
-  });
-
   it("fails for the kept data of a keyspace", async () => {
     const [startKey, endKey] = ["a/", "a0"].map((key) => Buffer.from(`\xff\xffetcd/${key}`, "latin1"));
     const close = () => undefined;

@@ -1,7 +1,7 @@
 /** `export`: streams the keys and sequences of a running cluster as JSON lines that `import` reads. */
 import { resolve } from "node:path";
 import { RheaError } from "@rhea/common";
-import type { RheaClient, SequenceEntry, SequencesOptions } from "@rhea/client";
+import type { RheaClient, SequencesOptions } from "@rhea/client";
 import { interruptible, printText, type CommandContext } from "../commands/context.js";
 import { rangeOf, type BytesOptions, type RangeOptions } from "../commands/data.js";
 import { scanEntries } from "../commands/scan-entries.js";
@@ -34,8 +34,6 @@ export async function exportLines(
     throw new RheaError("INVALID_ARGUMENT", "export writes JSON lines only: for YAML use scan -o yaml");
   const range = rangeOf(options);
   const client = await context.client();
-  // Stores that cannot list sequences fail the export now, not after all keys are written.
-  if (options.sequences) await listSequences(client, range).next();
 
   const counts: Counts = { keys: 0, sequences: 0 };
   const progress = startExportProgress(context, isStdout);
@@ -75,7 +73,7 @@ async function* readRecords(
   const field = (name: string, bytes: Buffer): object =>
     options.base64 === true ? { [`${name}Base64`]: bytes.toString("base64") } : jsonBytes(name, bytes, false);
   counts.keys = 0;
-  for await (const { key, value, ttlMs } of scanEntries(context, client, {
+  for await (const { key, value, ttlMs } of scanEntries(client, {
     ...range,
     consistent: options.consistent,
   })) {
@@ -83,18 +81,8 @@ async function* readRecords(
     yield { ...field("key", key), ...field("value", value), ttlMs };
   }
   if (!options.sequences) return;
-  for await (const { key, next } of listSequences(client, range)) {
+  for await (const { key, next } of client.sequences(range)) {
     counts.sequences++;
     yield { ...field("sequence", key), next };
-  }
-}
-
-async function* listSequences(client: RheaClient, range: SequencesOptions): AsyncGenerator<SequenceEntry> {
-  try {
-    yield* client.sequences(range);
-  } catch (cause) {
-    if (RheaError.from(cause).code !== "VERSION_UNSUPPORTED") throw cause;
-    const advice = "upgrade the cluster, or pass --no-sequences to export the keys alone";
-    throw new RheaError("VERSION_UNSUPPORTED", `export: a store is too old to list sequences: ${advice}`, { cause });
   }
 }

@@ -17,7 +17,6 @@ import { EtcdClient, type FromOptions } from "./etcd-client.js";
 import { liftFence, listFences, newCutoverId, requireNoOtherAlarm } from "./fence.js";
 import { isFollowing, requireSource, type Migration } from "./follower.js";
 import { readPasswords, type AuthOptions } from "./load-auth.js";
-import { replayLevelProblem } from "./load.js";
 import { existing, recordOf } from "./manage.js";
 import { warnOfAlarmPermissions, warnOfV2 } from "./source-warnings.js";
 import { runSwitch } from "./switch-command.js";
@@ -32,8 +31,6 @@ const SWITCH_TIMEOUT = { minMs: 1, maxMs: 3_600_000 } as const;
 
 export async function cutover(context: CommandContext, name: string, options: CutoverOptions): Promise<void> {
   checkFlags(options);
-  const problem = await replayLevelProblem(context, "a cutover");
-  if (problem !== undefined) throw new RheaError("VERSION_UNSUPPORTED", problem);
   const { keyspaces } = await context.admin();
   const info = await existing(keyspaces, name);
   if (!isFollowing(info)) {

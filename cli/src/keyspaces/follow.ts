@@ -12,7 +12,7 @@ import type { EtcdClient } from "./etcd-client.js";
 import { compactionAfter, currentHeader } from "./etcd-reads.js";
 import { listFences } from "./fence.js";
 import { Follower, isFollowing, outlastOutages, replayedRevision, requireSource, type Migration } from "./follower.js";
-import { checkSource, replayLevelProblem, requireNameUnused } from "./load.js";
+import { checkSource, requireNameUnused } from "./load.js";
 import { recordOf } from "./manage.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 import { SnapshotDownload } from "./snapshot-download.js";
@@ -27,8 +27,6 @@ export async function follow(
   options: SettingsOptions,
 ): Promise<void> {
   const settings = settingsOf(context.cli.cwd, name, options);
-  const problem = await replayLevelProblem(context, "--follow");
-  if (problem !== undefined) throw new RheaError("VERSION_UNSUPPORTED", problem);
   const { keyspaces } = await context.admin();
   const isAuthEnabled = await etcd.logIn();
   // The lag is this command's output, so it is shown without a terminal too.

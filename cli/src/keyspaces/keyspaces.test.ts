@@ -103,10 +103,8 @@ describe("rheactl keyspace", () => {
       ["set a", /give --quota/],
       ["set b --quota 1Gi", /NOT_FOUND/],
       ["import b --from nowhere", /expected http:/],
-      ["import b --from 127.0.0.1:1 --follow", /--follow needs feature level 10, and the cluster is at 8/],
       ["import b --from 127.0.0.1:1 --follow --force", /takes no --force/],
       ["import b --from 127.0.0.1:1 --follow --without-auth", /leaves users and roles to rheactl keyspace cutover/],
-      ["cutover a --from 127.0.0.1:1", /a cutover needs feature level 10/],
       ["cutover a --from 127.0.0.1:1 --undo --switch true", /--undo takes no --switch/],
       ["cutover a --from 127.0.0.1:1 --undo --to 127.0.0.1:2", /--undo takes no --to/],
       ["cutover a --from 127.0.0.1:1 --via 127.0.0.1:2", /--via needs --switch/],
@@ -183,13 +181,6 @@ describe("rheactl keyspace", () => {
       [...held.values()].map(({ info }) => info.isAuthEnabled),
       [false, true],
     );
-  });
-
-  it("restores without history below feature level 10, and warns unless that was asked for @slow", async () => {
-    const [{ run }, file] = [cluster(), await snapshot()];
-    const { err, out } = await run(`restore a ${file}`);
-    assert.match(err + out, /history is left out.*feature level 10[^]*serves 2999 keys/);
-    assert.doesNotMatch((await run(`restore b ${file} --without-history`)).err, /history/);
   });
 
   it("names all that does not fit before it creates the keyspace @slow", async () => {

@@ -1,15 +1,7 @@
 /** What `keyspace restore` and `keyspace import` share: flags, progress and the result. */
 import { RheaError } from "@rhea/common";
 import { checkFit, loadKeyspace, type LoadSource } from "@rhea/etcd/files";
-import {
-  KEYSPACE_LOAD_LIMITS,
-  KEYSPACE_REPLAY_LEVEL,
-  KeyspaceInfo,
-  KeyspaceState,
-  needsLevel,
-  toBytes,
-  type KeyspaceSettingsInit,
-} from "@rhea/proto";
+import { KEYSPACE_LOAD_LIMITS, KeyspaceInfo, KeyspaceState, toBytes, type KeyspaceSettingsInit } from "@rhea/proto";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { authToLoad, readPasswords, type AuthOptions } from "./load-auth.js";
@@ -40,7 +32,7 @@ export async function runLoad(
       if (warning !== undefined) progress.warn(warning);
       const wanted = options.withoutHistory === true || bumpRevision > 1 ? undefined : source.history;
       const misfit = await checkSource(context, progress, { name, settings }, { ...source, auth, history: wanted });
-      const problem = wanted && ((await replayLevelProblem(context, "it")) ?? misfit);
+      const problem = wanted && misfit;
       if (problem !== undefined) progress.warn(`the history is left out, so watchers must list again: ${problem}`);
       const history = problem === undefined ? wanted : undefined;
       const update = progressBar(context, progress, "loading keys");
@@ -58,12 +50,6 @@ export async function runLoad(
       : `; auth is ${info.isAuthEnabled ? "on" : "off"}, with ${counts.users} users and ${counts.roles} roles`;
   const text = `keyspace ${name} serves ${counts.keys} keys and ${counts.leases} leases at revision ${info.revision}${leftOut}${accounts}`;
   await print(context, { keyspace: recordOf(info), ...counts }, ["RESULT"], [[text]]);
-}
-
-/** Undefined if the cluster can load history. */
-export async function replayLevelProblem(context: CommandContext, what: string): Promise<string | undefined> {
-  const { featureLevel } = await (await context.admin()).clusterInfo();
-  return featureLevel < KEYSPACE_REPLAY_LEVEL ? needsLevel(what, KEYSPACE_REPLAY_LEVEL, featureLevel) : undefined;
 }
 
 /**

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { DEFAULT_KEYSPACE, KEYSPACE_CLIENTS_LEVEL } from "@rhea/proto";
+import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import { interruptible, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
 import { renderRecord, write } from "../output.js";
@@ -26,13 +26,12 @@ export async function proxy(context: CommandContext, name: string, options: { re
   const admin = await context.admin();
   if (name !== DEFAULT_KEYSPACE) await existing(admin.keyspaces, name);
   const stores = new Stores(context, admin, await etcdAddresses(admin));
-  // The store puts this proxy's URL in the member list. Older stores accept only a name.
-  const sendsUrl = (await admin.clusterInfo()).featureLevel >= KEYSPACE_CLIENTS_LEVEL;
   const clients = new Set<Socket>();
   const server = createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true }, (client) => {
     clients.add(client);
     client.on("error", () => client.destroy()).on("close", () => clients.delete(client));
-    const line = sendsUrl ? `${name} ${urlOf(client.address() as AddressInfo)}` : name;
+    // The store puts this proxy's URL in the member list.
+    const line = `${name} ${urlOf(client.address() as AddressInfo)}`;
     void stores.connect().then((store) => pipeSockets(client, store, line));
   });
   await once(server.listen(listen), "listening").catch((cause: unknown) => {

@@ -10,7 +10,7 @@ interface Held {
 }
 
 const infoOf = (init: KeyspaceInfoInit) => KeyspaceInfo.decode(KeyspaceInfo.encode(init).finish());
-const belowLevel = () => assert.fail("this needs feature level 10");
+const unsupported = () => assert.fail("these keyspaces have no history");
 
 /** Keyspaces in a map, which fail the test when they are used against the rules of {@link KeyspaceAdmin}. */
 export function mapKeyspaces(): { readonly held: Map<string, Held>; readonly keyspaces: KeyspaceAdmin } {
@@ -44,9 +44,9 @@ export function mapKeyspaces(): { readonly held: Map<string, Held>; readonly key
       }
       return change(one, { keys: one.keys.length, leases: one.leases.length });
     },
-    replay: belowLevel,
-    compare: belowLevel,
-    setCutover: belowLevel,
+    replay: unsupported,
+    compare: unsupported,
+    setCutover: unsupported,
     loadAuth: async (keyspace, { isEnabled }) => change(find(keyspace), { isAuthEnabled: isEnabled }),
     setPasswordHash: async (keyspace) => find(keyspace).info,
     open: async (keyspace, revision) => change(find(keyspace), { state: KeyspaceState.KEYSPACE_SERVING, revision }),

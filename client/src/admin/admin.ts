@@ -9,9 +9,6 @@ import {
   KvMethods,
   PdMethods,
   RaftMethods,
-  SEVERAL_CHILDREN_LEVEL,
-  CREDENTIALS_LEVEL,
-  needsLevel,
   type AddOperationResponse,
   type ClusterConfig,
   type ClusterConfigInit,
@@ -35,7 +32,7 @@ import { compareRegion, type RegionComparison } from "./compare-region.js";
 import { guestCalls, type GuestAdmin } from "./guests.js";
 import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
 import type { PdClient, WithTimeout } from "./pd-client.js";
-import { checkWeights } from "./weights.js";
+import { checkWeight } from "./weights.js";
 import { restoreCalls, type RestoreAdmin } from "./restore.js";
 import { createRetainedDataCalls, type StoreKept } from "./retained-data.js";
 
@@ -301,16 +298,7 @@ export function createAdminCalls(
       const [wrong] = numbersOutOfRange(config);
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
       const users = (config.users?.list ?? []).map((user) => [`user ${user.name ?? ""}`, user] as const);
-      await checkWeights(pd, users, withTimeout(options));
-      if ((config.revocations?.list?.length ?? 0) > 0) {
-        // An older PD would ignore the field.
-        const { featureLevel } = await pd.call(PdMethods.ClusterInfo, { header }, withTimeout(options));
-        if (featureLevel < CREDENTIALS_LEVEL)
-          throw new RheaError(
-            "VERSION_UNSUPPORTED",
-            needsLevel("revoking certificates", CREDENTIALS_LEVEL, featureLevel),
-          );
-      }
+      for (const [label, user] of users) checkWeight(label, user);
       const response = await pd.call(PdMethods.SetClusterConfig, { header, config }, withTimeout(options));
       return present(response.config, PdMethods.SetClusterConfig.path);
     },
@@ -407,13 +395,6 @@ function regionCalls(pd: PdClient, withTimeout: WithTimeout, scheduler: Schedule
     async addOperation(wanted, options) {
       const { kind, regionId, storeId = 0, fromStoreId = 0, peerId = 0, origin = "user", reason = "" } = wanted;
       const [splitKey = encodeBound(undefined), ...furtherSplitKeys] = [wanted.splitKey].flat().map(encodeBound);
-      // An older PD would split at the first key alone, and report success.
-      const info =
-        furtherSplitKeys.length > 0 && (await pd.call(PdMethods.ClusterInfo, { header }, withTimeout(options)));
-      if (info !== false && info.featureLevel < SEVERAL_CHILDREN_LEVEL) {
-        const why = "cannot split at several keys until all stores and PD members are upgraded: give one key at a time";
-        throw new RheaError("OPERATION_REFUSED", `region ${regionId}: ${why}`, { details: { regionId } });
-      }
       const request = {
         header,
         kind,

@@ -13,12 +13,6 @@ import {
   StoreState,
   keyspaceNameProblem,
   keyspaceAt,
-  KEYSPACE_CLIENTS_LEVEL,
-  KEYSPACE_REPLACE_LEVEL,
-  KEYSPACE_REPLAY_LEVEL,
-  needsClientsLevel,
-  CREDENTIALS_LEVEL,
-  needsLevel,
   type KeyspaceAuthInit,
   type KeyspaceInfo,
   type KeyspaceSettingsInit,
@@ -26,7 +20,7 @@ import {
 } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import type { PdClient, WithTimeout } from "./pd-client.js";
-import { checkWeights } from "./weights.js";
+import { checkWeight } from "./weights.js";
 
 /** Identifies one keyspace, as distinct from a later one of the same name. A {@link KeyspaceInfo} is accepted too. */
 export interface KeyspaceRef {
@@ -45,12 +39,12 @@ export interface NewKeyspace {
   readonly forLoading?: boolean | undefined;
   /**
    * Takes the place of the keyspace with this id in one step, and **deletes its data**. Loading can begin once
-   * `describe` no longer reports `replaced.hasRows`. Needs `forLoading` and feature level 9.
+   * `describe` no longer reports `replaced.hasRows`. Needs `forLoading`.
    */
   readonly replacesId?: number | undefined;
-  /** The id of the keyspace that this one restores, for later restores. Needs `forLoading` and feature level 9. */
+  /** The id of the keyspace that this one restores, for later restores. Needs `forLoading`. */
   readonly originId?: number | undefined;
-  /** Identifies the running etcd that it follows until a cutover. Needs `forLoading` and feature level 10. */
+  /** Identifies the running etcd that it follows until a cutover. Needs `forLoading`. */
   readonly follows?: string | undefined;
 }
 
@@ -61,7 +55,7 @@ export interface KeyspaceChange extends KeyspaceSettingsInit {
 }
 
 /**
- * Calls reject with INVALID_ARGUMENT, VERSION_UNSUPPORTED (the cluster is not upgraded yet), or the last store's error
+ * Calls reject with INVALID_ARGUMENT, or the last store's error
  * when their time is over.
  */
 export interface KeyspaceAdmin {
@@ -82,7 +76,7 @@ export interface KeyspaceAdmin {
    * Adds encoded etcd `LeaseGrantRequest`s and `KeyValue`s, under 2 MiB and 1,024 together, to one that is loading. A
    * key's lease must be there before it or come with it. Rejects with NOT_FOUND, OPERATION_REFUSED (not loading, or
    * over its quota).
-   * `endedLeases` are encoded `LeaseRevokeRequest`s, which delete loaded leases with their keys (feature level 9).
+   * `endedLeases` are encoded `LeaseRevokeRequest`s, which delete loaded leases with their keys.
    */
   load(
     keyspace: KeyspaceRef,
@@ -96,7 +90,7 @@ export interface KeyspaceAdmin {
   /**
    * Loads history, in place of `load`'s keys and with the same limits. `keys` are the encoded `KeyValue`s of the puts
    * and deletions that follow `position`, in order. They complete the history up to `revision`. Changes that the
-   * keyspace has are skipped. Needs feature level 10. Rejects with NOT_FOUND, OPERATION_REFUSED (also for a gap).
+   * keyspace has are skipped. Rejects with NOT_FOUND, OPERATION_REFUSED (also for a gap).
    */
   replay(
     keyspace: KeyspaceRef,
@@ -110,7 +104,7 @@ export interface KeyspaceAdmin {
   ): Promise<KeyspaceInfo>;
   /**
    * Rejects with OPERATION_REFUSED unless the replayed history has these encoded `KeyValue`s at `revision`, and
-   * `keyCount` keys in all. Needs feature level 10.
+   * `keyCount` keys in all.
    */
   compare(
     keyspace: KeyspaceRef,
@@ -119,16 +113,16 @@ export interface KeyspaceAdmin {
   ): Promise<KeyspaceInfo>;
   /**
    * Names the only cutover that may open a keyspace that follows an etcd, or none, and removes the leases, users and
-   * roles of an earlier one. Needs feature level 10. Rejects with NOT_FOUND, and OPERATION_REFUSED once it serves.
+   * roles of an earlier one. Rejects with NOT_FOUND, and OPERATION_REFUSED once it serves.
    */
   setCutover(keyspace: KeyspaceRef, cutoverId: number | undefined, options?: CallOptions): Promise<KeyspaceInfo>;
   /**
-   * Gives a loading keyspace all its users and roles and its auth switch, once. Needs feature level 8. Rejects with
+   * Gives a loading keyspace all its users and roles and its auth switch, once. Rejects with
    * NOT_FOUND, OPERATION_REFUSED.
    */
   loadAuth(keyspace: KeyspaceRef, auth: KeyspaceAuthInit, options?: CallOptions): Promise<KeyspaceInfo>;
   /**
-   * Sets the password of an etcd user from its bcrypt hash, which ends that user's tokens. Needs feature level 8.
+   * Sets the password of an etcd user from its bcrypt hash, which ends that user's tokens.
    * Rejects with NOT_FOUND.
    */
   setPasswordHash(keyspace: KeyspaceRef, user: string, hash: string, options?: CallOptions): Promise<KeyspaceInfo>;
@@ -211,18 +205,6 @@ async function listNames(pd: PdClient, options: ReturnType<WithTimeout>): Promis
   return names.sort();
 }
 
-function levelNeededBy(request: ManageKeyspaceRequestInit): { level: number; what: string } | undefined {
-  if ((request.settings?.tokenTtlMs ?? 0) > 0) return { level: CREDENTIALS_LEVEL, what: "a token lifetime" };
-  if (typeof (request.replacesId ?? request.originId) === "number")
-    return { level: KEYSPACE_REPLACE_LEVEL, what: "replacesId or originId" };
-  if (typeof request.follows === "string") return { level: KEYSPACE_REPLAY_LEVEL, what: "following an etcd" };
-  if ((request.endedLeases?.length ?? 0) > 0)
-    return { level: KEYSPACE_REPLACE_LEVEL, what: "dropping leases that ended during the copy" };
-  return needsClientsLevel(request.settings)
-    ? { level: KEYSPACE_CLIENTS_LEVEL, what: "using these settings" }
-    : undefined;
-}
-
 /** The addresses of the stores that are up, or of all if none is. */
 async function listStores(pd: PdClient, options: ReturnType<WithTimeout>): Promise<Map<number, string>> {
   const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);
@@ -241,17 +223,7 @@ async function callAnyStore(
   const problem = keyspaceNameProblem(request.name ?? "");
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
   const endMs = clock.monotonicMs() + options.timeoutMs;
-  await checkWeights(pd, [[`keyspace ${request.name ?? ""}`, request.settings]], options);
-  const needed = levelNeededBy(request);
-  if (needed !== undefined) {
-    // An older store would drop these fields and report success.
-    const { featureLevel } = await pd.call(PdMethods.ClusterInfo, { header: pd.header }, options);
-    if (featureLevel < needed.level)
-      throw new RheaError(
-        "VERSION_UNSUPPORTED",
-        needsLevel(`keyspace ${request.name ?? ""}: ${needed.what}`, needed.level, featureLevel),
-      );
-  }
+  checkWeight(`keyspace ${request.name ?? ""}`, request.settings);
   const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
   const isHintFresh = clock.monotonicMs() - (hints.next?.atMs ?? -Infinity) < HINT_MS;
   const { name = "" } = request;

@@ -8,7 +8,7 @@ export interface RestoreAdmin {
   /**
    * Closes the cluster: PD issues no timestamps, and stores answer SERVER_BUSY to clients without `forRestore`.
    * `backup` names what is restored. Rejects with OPERATION_REFUSED while a restore of another backup is unfinished,
-   * unless `force` is set, and with VERSION_UNSUPPORTED below feature level 8.
+   * unless `force` is set.
    */
   beginRestore(backup: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
   /**

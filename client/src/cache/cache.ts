@@ -41,6 +41,6 @@ export interface Cache {
 
 /** The client's call for caches. */
 export interface CacheCalls {
-  /** Resolves when the cache has every write that was acknowledged before the call. Needs feature level 9. */
+  /** Resolves when the cache has every write that was acknowledged before the call. */
   cache(options: CacheOptions): Promise<Cache>;
 }

@@ -1,10 +1,8 @@
 /** Sends a command on several keys that is atomic, and therefore never divided. */
-import { RheaError } from "@rhea/common";
-import { TRANSACTIONS_LEVEL, type CommandResult, type KvResult } from "@rhea/proto";
+import { type CommandResult } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { covers, type Route } from "../routing/route.js";
 import { Operation, type OperationInit } from "../sending/operation.js";
-import { describeFailure, withMaybeApplied } from "../sending/attempt-history.js";
 import {
   commandResult,
   encodeCommand,
@@ -13,7 +11,6 @@ import {
   type CommandBody,
   type CallContext,
 } from "./call-context.js";
-import { featureLevelProbe } from "./older-stores.js";
 
 interface AtomicCall {
   readonly name: string;
@@ -23,9 +20,6 @@ interface AtomicCall {
   /** Repeating it is harmless, so stores need not keep its result for deduplication. */
   readonly isReadOnly?: boolean;
 }
-
-/** The clients whose cluster is known to support transactions. A feature level never falls. */
-const withTransactions = new WeakSet<CallContext>();
 
 /**
  * An operation for the region of the highest key, whose leader coordinates the other regions. `command` is called once
@@ -48,38 +42,23 @@ export function crossRegionOperation(
 }
 
 /**
- * For commands that older clusters run within one region. If the keys lie in several, the command becomes a
- * transaction; below feature level 8 it is rejected with INVALID_ARGUMENT and `advice`.
+ * For commands that are cheaper within one region. If the keys lie in several, the command becomes a transaction.
  *
- * The command is first submitted for one region. If it does not fit, the sender hands it back to `divide`, which must
- * resubmit it or release its sequence number (seq).
+ * The command is first submitted for one region. If it does not fit, the sender hands it back to `divide`.
  */
 export function sendAtomic(
   ctx: CallContext,
-  call: AtomicCall & { readonly advice: string },
+  call: AtomicCall,
   options: CallOptions | undefined,
 ): Promise<CommandResult> {
-  const { name, keys, command, advice } = call;
+  const { name, keys, command } = call;
   const fits = (route: Route | undefined): boolean => route !== undefined && keys.every((key) => covers(route, key));
   return new Promise((resolve, reject) => {
-    const nextAttempt = async (previous: Operation): Promise<Operation> => {
-      if (!withTransactions.has(ctx) && fits(await probe(ctx, previous))) return previous;
-      if (!withTransactions.has(ctx)) {
-        const why = `its keys lie in several regions, and below feature level ${TRANSACTIONS_LEVEL} it is atomic within one only; ${advice}`;
-        throw describeFailure(previous, "INVALID_ARGUMENT", why);
-      }
+    const divide = (divided: Operation): void => {
       const next = crossRegionOperation(ctx, { ...call, command: () => command }, { resolve, reject });
       // An attempt from before a split may have been applied. With the same seq, the stores recognize the duplicate.
-      next.identity = previous.identity;
-      return next;
-    };
-    const divide = (divided: Operation): void => {
-      nextAttempt(divided)
-        .then((next) => ctx.sender.resubmit(next, divided))
-        .catch((error: unknown) => {
-          divided.identity?.session.end(divided.identity.seq);
-          reject(withMaybeApplied(RheaError.from(error), divided));
-        });
+      next.identity = divided.identity;
+      ctx.sender.resubmit(next, divided);
     };
     const operation = new Operation({
       name,
@@ -91,17 +70,5 @@ export function sendAtomic(
       reject,
     });
     submit(ctx, operation, options);
-  });
-}
-
-/** Learns the feature level, and returns the current route: the cached one may predate a merge. */
-function probe(ctx: CallContext, parent: Operation): Promise<Route | undefined> {
-  const request = { name: parent.name, ...featureLevelProbe(parent.routeKey) };
-  return new Promise((resolve, reject) => {
-    const decode = (result: KvResult, { route }: Operation) => {
-      if ((result.read?.featureLevel ?? 0) >= TRANSACTIONS_LEVEL) withTransactions.add(ctx);
-      return route;
-    };
-    ctx.sender.resubmit(new Operation({ ...request, decode, resolve, reject }), parent);
   });
 }

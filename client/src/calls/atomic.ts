@@ -46,7 +46,7 @@ export interface CommitOptions extends CallOptions {
   readonly versions?: boolean | undefined;
 }
 
-/** The versions that a transaction read and wrote, in call order. Below feature level 10 any may be undefined. */
+/** The versions that a transaction read and wrote, in call order.  */
 export interface TransactionVersions {
   /** Undefined for an absent key. */
   readonly gets: (Version | undefined)[];
@@ -62,7 +62,7 @@ export interface TransactionResult {
   readonly values: (Buffer | undefined)[];
   /** If `ok`, with the option `versions`. */
   readonly versions?: TransactionVersions;
-  /** Unless `ok`, from feature level 9: a check that failed. */
+  /** Unless `ok`: a check that failed. */
   readonly failedCheck?: FailedCheck;
 }
 
@@ -76,17 +76,17 @@ export interface Transaction {
   check(key: Key, value: Value | VersionCondition | undefined): Transaction;
   /**
    * Requires the lock to be held still with the fencing token that it has at this call. Nobody can acquire it between
-   * the check and the commit. Needs feature level 9, and a read grant.
+   * the check and the commit. Needs a read grant.
    */
   checkLock(lock: LockGrant): Transaction;
   /**
    * Requires a range to have the same keys and versions as when `scanPage` with `forTransaction` gave this token. Needs
-   * feature level 10, and a read grant for the range.
+   * a read grant for the range.
    */
   checkRange(rangeToken: string): Transaction;
   /**
    * Requires the key to exist, and to expire within `maxTtlMs`. Unlike a version check, this notices a renewal. Needs
-   * feature level 11, and a read grant.
+   * a read grant.
    */
   checkTtl(key: Key, maxTtlMs: number): Transaction;
   /** Adds the key's value to the result. Needs only a read grant. */
@@ -104,8 +104,7 @@ export interface Transaction {
 /** The client's call for transactions. */
 export interface AtomicCalls {
   /**
-   * Begins a strictly serializable transaction on keys of any regions. Nothing is sent before `commit`. Needs feature
-   * level 8.
+   * Begins a strictly serializable transaction on keys of any regions. Nothing is sent before `commit`.
    */
   atomic(): Transaction;
 }

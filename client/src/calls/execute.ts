@@ -25,7 +25,7 @@ export interface ExecuteCalls {
   /**
    * Runs a procedure atomically, at most once, and resolves with what it returns (docs/guides/procedures.md). Rejects
    * with PROCEDURE_FAILED if it throws or goes over a limit, which changes nothing; PROCEDURE_NOT_FOUND if a store of
-   * the region lacks it; INVALID_ARGUMENT for keys in several regions below feature level 8.
+   * the region lacks it.
    */
   execute(call: ProcedureCall, options?: CallOptions): Promise<string | undefined>;
 }
@@ -44,7 +44,6 @@ export function createExecuteCalls(ctx: CallContext): ExecuteCalls {
         name: "execute",
         keys: entries.map(({ key }) => toLatin1(key)),
         command: { kind: CommandKind.CMD_EXECUTE, procedure, entries, value },
-        advice: "keep what belongs together in one key, or in one region",
       };
       const result = await sendAtomic(ctx, call, options);
       return result.value === null ? undefined : asBuffer(result.value).toString();

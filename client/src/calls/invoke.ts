@@ -1,11 +1,10 @@
 /** `invoke`: makes the embedded nodes that replicate a key run one of their handlers. */
 import { RheaError, toLatin1 } from "@rhea/common";
-import { CommandKind, HANDLERS_LEVEL, invocationProblem } from "@rhea/proto";
+import { CommandKind, invocationProblem } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Operation } from "../sending/operation.js";
-import { commandResult, encodeCommand, type CallContext } from "./call-context.js";
-import { sendAtLevel } from "./older-stores.js";
+import { commandResult, encodeCommand, send, type CallContext } from "./call-context.js";
 
 /** Which handler to run, and where. */
 export interface HandlerCall {
@@ -22,7 +21,7 @@ export interface InvokeCalls {
   /**
    * Appends an invocation to the log of the key's region, at most once. Each embedded node with a replica of that
    * region then runs its handler of that name. Resolves when the invocation is committed: it does not wait for
-   * handlers, or report whether they exist or succeed. Needs feature level 12.
+   * handlers, or report whether they exist or succeed.
    */
   invoke(call: HandlerCall, options?: CallOptions): Promise<void>;
 }
@@ -37,7 +36,7 @@ export function createInvokeCalls(ctx: CallContext): InvokeCalls {
       const encode = (operation: Operation): void =>
         encodeCommand(ctx, operation, { kind: CommandKind.CMD_INVOKE, key, handler, value });
       const request = { name: "invoke", routeKey: toLatin1(key), encode, decode: commandResult };
-      await sendAtLevel(ctx, HANDLERS_LEVEL, request, options);
+      await send(ctx, request, options);
     },
   };
 }

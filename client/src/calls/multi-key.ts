@@ -63,7 +63,7 @@ export interface MultiKeyCalls {
   deleteRange(start: Key | undefined, end: Key | undefined, options?: CallOptions): Promise<void>;
   /**
    * Writes all updates if all expectations hold, and says whether it did. Atomic across regions; at most 16,384 keys
-   * and 8 MiB. Below feature level 8 all keys must lie in one region, else INVALID_ARGUMENT.
+   * and 8 MiB.
    * `perRegion`: decides and writes region by region instead; true only if all of them did. The limits then apply per
    * region.
    */
@@ -186,9 +186,8 @@ export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
       const work = listOf("compareAndPutAll", kind, commonTtl(entries, ttlOf(options)));
       if (pieces.length === 0) return true;
       if (options?.perRegion === true) return writeInParts(ctx, pieces, work, options);
-      const advice = "perRegion: true decides region by region";
       const keys = pieces.map(({ start }) => start);
-      return (await sendAtomic(ctx, { name: work.name, keys, command: work.command(pieces), advice }, options)).applied;
+      return (await sendAtomic(ctx, { name: work.name, keys, command: work.command(pieces) }, options)).applied;
     },
   };
 }

@@ -5,8 +5,7 @@ import { keyAfter, type Range } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import type { Operation } from "../sending/operation.js";
-import { readResult, type CallContext } from "./call-context.js";
-import { sendAtLevel } from "./older-stores.js";
+import { readResult, send, type CallContext } from "./call-context.js";
 
 const PAGE_ROWS = 1_000;
 
@@ -14,8 +13,6 @@ interface Namespace<T> {
   /** Of the call, for messages. */
   readonly name: string;
   readonly kind: ReadKind;
-  /** The feature level that the read needs; 0: none. */
-  readonly level: number;
   readonly entriesOf: (rows: readonly KeyValue[]) => T[];
 }
 
@@ -37,7 +34,7 @@ function decode(result: KvResult, { route, name }: Operation): Page {
 /** Yields the entries of a range in key order. `options.timeoutMs` is the time for one page. */
 export async function* scanNamespace<T>(
   ctx: CallContext,
-  { name, kind, level, entriesOf }: Namespace<T>,
+  { name, kind, entriesOf }: Namespace<T>,
   range: Range,
   options: CallOptions | undefined,
 ): AsyncGenerator<T, void, undefined> {
@@ -49,7 +46,7 @@ export async function* scanNamespace<T>(
   });
   let start: string | undefined = range.start;
   while (start !== undefined && (range.end === "" || start < range.end)) {
-    const page: Page = await sendAtLevel(ctx, level, { name, routeKey: start, readFor, decode }, options);
+    const page: Page = await send(ctx, { name, routeKey: start, readFor, decode }, options);
     yield* entriesOf(page.rows);
     start = page.nextStart;
   }

@@ -23,7 +23,7 @@ export interface RaiseOptions extends KeyRange, CallOptions {
 }
 
 /**
- * Calls for administrators, from feature level 8. They never lower a number. After a failure, repeat them with the same
+ * Calls for administrators. They never lower a number. After a failure, repeat them with the same
  * arguments.
  */
 export interface RaiseCalls {

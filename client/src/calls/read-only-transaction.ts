@@ -30,7 +30,7 @@ export function isPlainRead(entries: readonly TransactionEntry[]): boolean {
   return bytes <= TRANSACTION_LIMITS.requestBytes;
 }
 
-/** Undefined if the stores have to evaluate it: below feature level 9, or for large values, whose limits they apply. */
+/** Undefined if the stores have to evaluate it: for large values, whose limits they apply. */
 export async function evaluateByRead(
   ctx: CallContext,
   entries: readonly TransactionEntry[],

@@ -20,7 +20,7 @@ export interface Entry {
 
 /** What to scan; by default all keys. */
 export interface ScanOptions extends KeyRange, ConsistentReadOptions {
-  /** Default false. True: each entry has its `version`. Needs feature level 9. */
+  /** Default false. True: each entry has its `version`. */
   readonly versions?: boolean | undefined;
   /** Entries at most; default all. With a limit, regions are read one after the other, and no more than it needs. */
   readonly limit?: number | undefined;

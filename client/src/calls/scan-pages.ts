@@ -4,15 +4,7 @@
  * splits and merges between pages neither skip nor repeat a key. A page may be empty although more follow.
  */
 import { RheaError, fromLatin1, toLatin1, intersection } from "@rhea/common";
-import {
-  ReadKind,
-  SnapshotStep,
-  VERSIONS_LEVEL,
-  lastKeyBelow,
-  needsLevel,
-  type KeyValue,
-  type ReadInit,
-} from "@rhea/proto";
+import { ReadKind, SnapshotStep, lastKeyBelow, type KeyValue, type ReadInit } from "@rhea/proto";
 import { keyAfter, type Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
 import { partAt, partOf, sendTo, type Part } from "../snapshots/parts.js";
@@ -80,8 +72,6 @@ function pageOf(request: ScanPlan, bounds: Range, response: Response): StampedPa
   const last = more ? (lastKey ?? rows.at(-1)?.key) : undefined;
   if (more && last === undefined)
     throw new RheaError("INTERNAL", `region ${response.route.regionId}: an empty scan page says that there is more`);
-  if (request.withVersions && rows[0]?.revision === 0)
-    throw new RheaError("VERSION_UNSUPPORTED", needsLevel("scan: reading versions", VERSIONS_LEVEL));
   const rest = restAfter(request, bounds, last);
   const { start, end, isReverse } = request;
   const covered = isReverse ? { start: rest?.end ?? start, end } : { start, end: rest?.start ?? end };

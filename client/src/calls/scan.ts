@@ -30,7 +30,7 @@ function scanAll(ctx: CallContext, options: ScanOptions | undefined, isReverse: 
   return ReadCall.run(ctx, nameOf(isReverse), options, (call) => {
     const plan = planScan(ctx, options, isReverse);
     ctx.sender.requireCapacity(1);
-    if (wantsOneInstant(options, plan.mode)) return scanAtOneInstant(call, plan, options?.consistent === true);
+    if (wantsOneInstant(options, plan.mode)) return scanAtOneInstant(call, plan);
     return collectPages(ctx, plan, async (request) => withEntries(ctx, await readCurrentPage(call, request, false)));
   });
 }

@@ -22,7 +22,7 @@ export interface SequencesOptions extends KeyRange, CallOptions {}
 export interface SequenceCalls {
   /**
    * Lists, in key order, the sequences that were used since their last reset. Each page is linearizable; the whole list
-   * is not a snapshot. Rejects with VERSION_UNSUPPORTED if a store is too old to list sequences.
+   * is not a snapshot.
    */
   sequences(options?: SequencesOptions): AsyncGenerator<SequenceEntry, void, undefined>;
 }
@@ -31,7 +31,7 @@ export interface SequenceCalls {
 const entriesOf = (rows: readonly KeyValue[]): SequenceEntry[] =>
   rows.map(({ key, value }) => ({ key: detach(key), next: Number(toLatin1(value)) })).filter(({ next }) => next > 0);
 
-const SEQUENCES = { name: "sequences", kind: ReadKind.READ_SCAN_SEQUENCES, level: 0, entriesOf };
+const SEQUENCES = { name: "sequences", kind: ReadKind.READ_SCAN_SEQUENCES, entriesOf };
 
 export function createSequenceCalls(ctx: CallContext): SequenceCalls {
   return { sequences: (options) => scanNamespace(ctx, SEQUENCES, encodeRange(options ?? {}), options) };

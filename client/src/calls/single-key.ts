@@ -81,7 +81,7 @@ interface WriteInput {
 export interface SingleKeyCalls {
   /** Returns the value, undefined if the key is absent. */
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
-  /** Returns the value with its version, undefined if the key is absent. Needs feature level 9. */
+  /** Returns the value with its version, undefined if the key is absent. */
   getEntry(key: Key, options?: ReadOptions): Promise<VersionedEntry | undefined>;
   containsKey(key: Key, options?: ReadOptions): Promise<boolean>;
   /** Returns the ms until the key expires, at least 1; Infinity if it never does, undefined if it is absent. */

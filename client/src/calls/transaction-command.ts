@@ -4,21 +4,11 @@
  * only after the route lookup, when this cluster's id is known.
  */
 import { RheaError, toLatin1 } from "@rhea/common";
-import {
-  CommandKind,
-  RANGE_CHECKS_LEVEL,
-  RangeDigest,
-  TTL_CHECKS_LEVEL,
-  TxnOp,
-  UNKNOWN_TXN_OPS,
-  highestKeyOf,
-  isRangeCheck,
-  needsLevel,
-} from "@rhea/proto";
+import { CommandKind, RangeDigest, TxnOp, highestKeyOf, isRangeCheck } from "@rhea/proto";
 import type { CommandResult, KeyValueInit } from "@rhea/proto";
 import { encodeKey, encodeValue, quoteKey, type Key, type Value } from "../keys.js";
 import { ttlOf, type CallOptions, type TtlOptions } from "../options.js";
-import { encodeVersion, parseVersion, versionsUnsupported, type ParsedVersion, type Version } from "../version.js";
+import { encodeVersion, parseVersion, type ParsedVersion, type Version } from "../version.js";
 import { crossRegionOperation } from "./atomic-command.js";
 import { idempotencyOf, submit, type CallContext, type CommandBody } from "./call-context.js";
 
@@ -80,16 +70,6 @@ function toWire(ctx: CallContext, entry: TransactionEntry): KeyValueInit {
   return clusterId === ctx.cluster.clusterId ? entry : { ...entry, expect: NO_DIGEST };
 }
 
-function unsupported(entries: readonly TransactionEntry[], cause: RheaError): RheaError {
-  if (entries.some(({ ops, keepsTtl }) => keepsTtl === true || ops === TxnOp.TXN_CHECK_TTL))
-    return new RheaError("VERSION_UNSUPPORTED", needsLevel("keeping or checking a TTL", TTL_CHECKS_LEVEL), {
-      cause,
-      details: cause.details,
-    });
-  if (!entries.some(isRangeCheck)) return versionsUnsupported(cause);
-  return new RheaError("VERSION_UNSUPPORTED", needsLevel("checking a range", RANGE_CHECKS_LEVEL), { cause });
-}
-
 /**
  * `name`: of the call, for error messages. The entries must be sent one for one and in order, because callers match the
  * result's `failedEntry`, values and revisions to them by position.
@@ -109,9 +89,7 @@ export function sendTransaction(
   const keys = entries.map((entry) => toLatin1(highestKeyOf(entry)));
   const call = { name, keys, command, isReadOnly: !entries.some(isWrite) && idempotencyOf(options) === undefined };
   return new Promise((resolve, reject) => {
-    const fail = (error: RheaError): void =>
-      reject(error.message.includes(UNKNOWN_TXN_OPS) ? unsupported(entries, error) : error);
-    submit(ctx, crossRegionOperation(ctx, call, { resolve, reject: fail }), options);
+    submit(ctx, crossRegionOperation(ctx, call, { resolve, reject }), options);
   });
 }
 

@@ -1,10 +1,9 @@
 /** The calls on other clients' locks: watching, listing and breaking them. */
 import { RheaError, toLatin1 } from "@rhea/common";
-import { CommandKind, LOCK_INSPECTION_LEVEL as LEVEL, LOCK_LIMITS, ReadKind } from "@rhea/proto";
+import { CommandKind, LOCK_LIMITS, ReadKind } from "@rhea/proto";
 import { LockOwner as WireOwner, type KeyValue, type ReadResult } from "@rhea/proto";
-import { commandResult, encodeCommand, readResult, type CallContext } from "../calls/call-context.js";
+import { commandResult, encodeCommand, readResult, send, type CallContext } from "../calls/call-context.js";
 import { scanNamespace } from "../calls/namespace-scan.js";
-import { sendAtLevel } from "../calls/older-stores.js";
 import { detach, encodeKey, encodeRange, quoteKey, type Key, type KeyRange } from "../keys.js";
 import { numberOption } from "../option-range.js";
 import type { CallOptions } from "../options.js";
@@ -26,7 +25,7 @@ export interface BreakLockOptions extends CallOptions {
   readonly fencingToken?: number;
 }
 
-/** They need feature level 10. Watching and listing need the grant to read the names. */
+/**  Watching and listing need the grant to read the names. */
 export interface LockInspectionCalls {
   /**
    * Yields a lock's holder now and after each change; undefined: it is free. It continues through outages. States come
@@ -48,7 +47,7 @@ export interface LockInspectionCalls {
 const entriesOf = (rows: readonly KeyValue[]): HeldLock[] =>
   rows.map(({ key, value }) => ({ key: detach(key), ...decodeOwner(WireOwner.decode(value)) }));
 
-const LOCKS = { name: "locks", kind: ReadKind.READ_SCAN_LOCKS, level: LEVEL, entriesOf };
+const LOCKS = { name: "locks", kind: ReadKind.READ_SCAN_LOCKS, entriesOf };
 
 const tokenOf = ({ lockOwner }: ReadResult): number => lockOwner?.fencingToken ?? 0;
 
@@ -60,17 +59,17 @@ async function* watchLock(
 ): AsyncGenerator<LockOwner | undefined, void, undefined> {
   const [read, { waitMs }] = [{ kind: ReadKind.READ_WATCH_LOCK, key }, LOCK_LIMITS];
   const request = { name: "watchLock", routeKey: toLatin1(key), read, decode: readResult };
-  let known = await sendAtLevel(ctx, LEVEL, request, { signal, timeoutMs });
+  let known = await send(ctx, request, { signal, timeoutMs });
   yield ownerFrom(known.lockOwner);
   const attempt = (isRetry: boolean): Promise<ReadResult> => {
     // A retry does not wait, so that the end of an outage is reported at once.
-    if (isRetry) return sendAtLevel(ctx, LEVEL, request, { signal });
+    if (isRetry) return send(ctx, request, { signal });
     const poll = {
       ...request,
       read: { ...read, lockWait: { waitMs, fencingToken: tokenOf(known) } },
       isLongPoll: true,
     };
-    return sendAtLevel(ctx, LEVEL, poll, { signal, timeoutMs: 2 * waitMs });
+    return send(ctx, poll, { signal, timeoutMs: 2 * waitMs });
   };
   for (;;) {
     const result = await retries.run({ key: request.routeKey, isWanted: () => signal?.aborted !== true, attempt });
@@ -88,7 +87,7 @@ async function breakLock(ctx: CallContext, name: Key, options: BreakLockOptions)
   const encode = (operation: Operation): void =>
     encodeCommand(ctx, operation, { kind: CommandKind.CMD_BREAK_LOCK, key, ifRevision });
   const request = { name: "breakLock", routeKey: toLatin1(key), encode, decode: commandResult };
-  const { applied, lockOwner } = await sendAtLevel(ctx, LEVEL, request, options);
+  const { applied, lockOwner } = await send(ctx, request, options);
   if (applied || lockOwner === null) return ownerFrom(lockOwner);
   const what = `lock ${quoteKey(key)} is held with token ${lockOwner.fencingToken}, not ${ifRevision ?? 0}`;
   throw new RheaError("CONDITION_FAILED", `${what}, so it was not broken`);

@@ -1,9 +1,8 @@
 /** Renews the TTL of a key, once or for as long as the caller lives. */
 import { RheaError, toLatin1, type ErrorCode } from "@rhea/common";
-import { CommandKind, LIMITS, LOCK_LIMITS, RENEW_LEVEL } from "@rhea/proto";
+import { CommandKind, LIMITS, LOCK_LIMITS } from "@rhea/proto";
 import { mismatch } from "../arguments/checks.js";
-import { commandResult, encodeCommand, type CallContext } from "../calls/call-context.js";
-import { sendAtLevel } from "../calls/older-stores.js";
+import { commandResult, encodeCommand, send, type CallContext } from "../calls/call-context.js";
 import { revisionIn } from "../calls/transaction-command.js";
 import { encodeKey, quoteKey, type Key } from "../keys.js";
 import { numberOption } from "../option-range.js";
@@ -43,7 +42,7 @@ export interface KeepAlive {
   close(): void;
 }
 
-/** The client's calls that extend a TTL. They need feature level 10, and the grant to write the key. */
+/** The client's calls that extend a TTL. They need the grant to write the key. */
 export interface RenewCalls {
   /**
    * Extends a key's TTL, without a watch event or a new version. Rejects with NOT_FOUND if the key is absent,
@@ -82,7 +81,7 @@ async function renew(ctx: CallContext, { key, ttlMs, version }: Renewal, options
     encode,
     decode: commandResult,
   } as const;
-  if (!(await sendAtLevel(ctx, RENEW_LEVEL, request, options)).applied)
+  if (!(await send(ctx, request, options)).applied)
     throw new RheaError("NOT_FOUND", `renew: key ${quoteKey(key)} does not exist: write it again`);
 }
 

@@ -73,8 +73,8 @@ export interface RecoveryPlan {
 export interface RecoveryAdmin {
   /**
    * Says what {@link RecoveryAdmin.recover} would do, and changes nothing. Rejects with OPERATION_REFUSED if some keys
-   * have no surviving replica, a store named as lost is running, or another one is down; with UNAVAILABLE without PD;
-   * and with VERSION_UNSUPPORTED for older servers.
+   * have no surviving replica, a store named as lost is running, or another one is down; and with UNAVAILABLE without
+   * PD.
    */
   planRecovery(options?: RecoveryOptions): Promise<RecoveryPlan>;
   /**

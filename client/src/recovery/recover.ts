@@ -8,7 +8,7 @@
  * 4. Leave recovery mode. No region may serve earlier, or it could issue a revision or sequence number twice.
  */
 import { RheaError, sleep, retry } from "@rhea/common";
-import { PdMethods, RAISE_LEVEL, RecoveryMethods, type RepairReplicasRequestInit, type Store } from "@rhea/proto";
+import { MIN_LEVEL, PdMethods, RecoveryMethods, type RepairReplicasRequestInit, type Store } from "@rhea/proto";
 import type { RecoveryAdmin, RecoveryOptions, RecoveryPlan } from "./api.js";
 import { nextResets, votersOf, type Replica } from "./plan.js";
 import { checkMargins, keysOf, planFrom, requireConfirmed, summarize } from "./summary.js";
@@ -138,7 +138,7 @@ class Recovery {
         ...[...survivors, ...lost].map(({ storeId }) => storeId),
         ...replicas.flatMap(({ regionId, peers }) => [regionId, ...peers.map(({ peerId }) => peerId)]),
       ]),
-      featureLevel: Math.max(RAISE_LEVEL, ...reports.map(({ featureLevel }) => featureLevel)),
+      featureLevel: Math.max(MIN_LEVEL, ...reports.map(({ featureLevel }) => featureLevel)),
       replicas: voterCounts[voterCounts.length >> 1] ?? 0,
       learners: reports.flatMap(({ learners }) => learners ?? []),
     };

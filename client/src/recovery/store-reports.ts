@@ -3,8 +3,8 @@
  * store is banned for good, so a store that answers or is connected to PD is never accepted as lost. A report has a
  * `marker` while its store is in recovery mode.
  */
-import { RheaError, isUnknownCall, sleep, toLatin1, callOnce, type Environment, type RpcMethod } from "@rhea/common";
-import { PdMethods, RAISE_LEVEL, RecoveryMethods, StoreState, type Store, type StoreReport } from "@rhea/proto";
+import { RheaError, sleep, toLatin1, callOnce, type Environment, type RpcMethod } from "@rhea/common";
+import { PdMethods, RecoveryMethods, StoreState, type Store, type StoreReport } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
 import type { RecoveryOptions } from "./api.js";
 import { END, type Replica } from "./plan.js";
@@ -98,19 +98,15 @@ function requireLost(collected: ClusterReports, named: RecoveryOptions["lost"]):
 }
 
 /** Asks PD for the stores' latest addresses. */
-export async function locate({ pd, timeoutMs }: Dependencies) {
-  const tooOld = new RheaError("VERSION_UNSUPPORTED", "PD is too old for a recovery: upgrade all its members first");
-  const found = await pd.call(PdMethods.LocateStores, { header: pd.header }, { timeoutMs }).catch((cause: unknown) => {
+export function locate({ pd, timeoutMs }: Dependencies) {
+  return pd.call(PdMethods.LocateStores, { header: pd.header }, { timeoutMs }).catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);
-    if (code === "VERSION_UNSUPPORTED") throw tooOld;
     if (code !== "DEADLINE_EXCEEDED") throw cause;
     const advice =
       "If most of its members are lost or stale, delete the data of all of them, start one with " +
       `--initial-state lost --cluster-id ${pd.header.clusterId || "ID"} at its old address (the operator does that itself), and run recover again`;
     throw new RheaError("UNAVAILABLE", `a recovery needs PD's leader. ${advice}. ${message}`, { cause });
   });
-  if (found.membersLevel < RAISE_LEVEL) throw tooOld;
-  return found;
 }
 
 /** Also asks the stores that only other stores know, since PD's metadata may be old or lost. */
@@ -122,8 +118,6 @@ async function collect(dependencies: Dependencies, listed: readonly Store[]) {
     const report = await callStore(dependencies, store, RecoveryMethods.Report, {}, REPORT_MS).catch(
       (thrown: unknown) => {
         const error = RheaError.from(thrown);
-        if (isUnknownCall(error))
-          throw new RheaError("VERSION_UNSUPPORTED", `store ${store.name} is too old for a recovery: upgrade it first`);
         const isReplaced = error.code === "NOT_FOUND" || error.code === "CLUSTER_MISMATCH";
         if (!isReplaced && !isTransient(error)) throw error;
         unreachable.push(store);

@@ -18,7 +18,8 @@ import {
 } from "@rhea/common";
 import {
   KvMethods,
-  PACKS_LEVEL,
+  MIN_LEVEL,
+  tooOldError,
   PROTOCOL_VERSION,
   idInPack,
   type KvOperationInit,
@@ -455,7 +456,12 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     this.#pingedMs = undefined;
     const { hello } = message;
     if (hello !== null && !this.#accept(hello)) return;
-    this.#takesPacks ||= message.featureLevel >= PACKS_LEVEL;
+    // Every supported release sends its cluster's active level with results.
+    if (message.featureLevel === 0 && message.results.length > 0) {
+      this.reset(tooOldError(`the store at ${this.address}`));
+      return;
+    }
+    this.#takesPacks ||= message.featureLevel >= MIN_LEVEL;
     for (const result of message.results) {
       const calls = this.#packs.get(result.id);
       if (calls === undefined) this.#deliver(result.id, result);

@@ -16,7 +16,7 @@ import {
 import type { Range } from "../keys.js";
 import { backOff, takeCut } from "./cut.js";
 import { ExpiryGroups, withWholeGroups } from "./expiry-groups.js";
-import { areOneInstant, areStamped, belowSnapshotsLevel, partAt, type Part } from "./parts.js";
+import { required, areOneInstant, partAt, type Part } from "./parts.js";
 import { withPins } from "./pins.js";
 import type { ReadCall } from "./read-call.js";
 
@@ -27,16 +27,11 @@ type Result = readonly [Entry[], ExpiryGroups];
 
 const idOf = ({ start, end, limit }: ScanPlan): string => JSON.stringify([start, end, limit]);
 
-/** Below feature level 9 each page is of its own moment, unless `isRequired`. */
-export function scanAtOneInstant(call: ReadCall, plan: ScanPlan, isRequired: boolean): Promise<Entry[]> {
+export function scanAtOneInstant(call: ReadCall, plan: ScanPlan): Promise<Entry[]> {
   return withWholeGroups(call, async () => {
     const pages = new Map<string, StampedPage>();
     const first = await scanIfShort(call, plan, pages);
-    const parts = [...pages.values()].map(({ part }) => part);
-    if (!areStamped(parts)) {
-      if (isRequired && parts.length > 1) throw belowSnapshotsLevel(call);
-      return first ?? collect(call, plan, (request) => readCurrentPage(call, request, false));
-    }
+    const parts = [...pages.values()].map(({ part }) => required(call, part));
     if (first !== undefined && (await areOneInstant(call, parts))) return first;
     // A scan that has reached its limit pins only the regions that it has read. If deletions have since left too few
     // keys there, the next attempt pins the whole range.
@@ -77,8 +72,8 @@ async function scanIfShort(
     scan.hasGivenUp = scan.isLong;
     if (scan.hasGivenUp) return { rows: [], rest: undefined };
     const page = await readCurrentPage(call, request, true);
-    pages.set(idOf(request), page.part ? page : { ...page, rows: [] });
-    if (page.part && plan.limit > MAX_BUF_SIZE) scan.isLong ||= page.isTruncated || pages.size > MAX_UNPINNED_PAGES;
+    pages.set(idOf(request), page);
+    if (plan.limit > MAX_BUF_SIZE) scan.isLong ||= page.isTruncated || pages.size > MAX_UNPINNED_PAGES;
     return page;
   });
   return scan.hasGivenUp ? undefined : result;

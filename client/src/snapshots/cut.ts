@@ -13,7 +13,7 @@ import type { Range } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import type { Position } from "../watch/position.js";
-import { areOneInstant, belowSnapshotsLevel, ignoreTransient, partOf, type Part } from "./parts.js";
+import { required, areOneInstant, ignoreTransient, partOf, type Part } from "./parts.js";
 import { releasePins } from "./pins.js";
 import { ReadCall } from "./read-call.js";
 
@@ -71,7 +71,6 @@ async function stampRange(call: ReadCall, range: Range, pin: boolean, parts: Par
   const stampFirst = async (wanted: Range): Promise<Range | undefined> => {
     const readFor = (_: unknown, route: Route): ReadInit => {
       const { start, end } = intersection(wanted, route);
-      // An older store ignores `snapshot` and runs the scan, so keep it minimal.
       return {
         kind: ReadKind.READ_SCAN,
         key: fromLatin1(start),
@@ -82,8 +81,7 @@ async function stampRange(call: ReadCall, range: Range, pin: boolean, parts: Par
       };
     };
     const response = await call.send({ routeKey: wanted.start, readFor });
-    const part = partOf(response, intersection(wanted, response.route));
-    if (part === undefined) throw belowSnapshotsLevel(call);
+    const part = required(call, partOf(response, intersection(wanted, response.route)));
     parts.push(part);
     return part.end === wanted.end ? undefined : { start: part.end, end: wanted.end };
   };

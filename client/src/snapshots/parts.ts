@@ -4,7 +4,7 @@
  * after all parts have been read. If none has changed, all held at the moment between the two rounds.
  */
 import { RheaError, firstWhere, fromLatin1 } from "@rhea/common";
-import { ReadKind, SnapshotStep, SNAPSHOTS_LEVEL, needsLevel, type ReadInit, type ReadStamp } from "@rhea/proto";
+import { ReadKind, SnapshotStep, type ReadInit, type ReadStamp } from "@rhea/proto";
 import type { Range } from "../keys.js";
 import type { Route } from "../routing/route.js";
 import { classifyReadError } from "../sending/retry-policy.js";
@@ -19,7 +19,7 @@ export interface Part extends Range {
   readonly leaderStoreId: number;
 }
 
-/** Undefined if the store gave no stamp, because the cluster is below feature level 9. */
+/** Undefined if the read asked for no stamp. */
 export function partOf({ result, route }: Response, { start, end }: Range, keys?: readonly Buffer[]): Part | undefined {
   const [stamp] = result.stamps;
   return stamp && { start, end, keys, route, stamp, leaderStoreId: result.leaderStoreId || stamp.storeId };
@@ -63,8 +63,13 @@ export async function areOneInstant(call: ReadCall, parts: readonly Part[]): Pro
   return parts.length <= 1 || areUnchanged(call, parts);
 }
 
-export function belowSnapshotsLevel({ name }: ReadCall): RheaError {
-  return new RheaError("VERSION_UNSUPPORTED", needsLevel(`${name}: reading at one instant`, SNAPSHOTS_LEVEL));
+/** The part of a read that asked for a stamp. Throws VERSION_UNSUPPORTED rather than give up the single instant. */
+export function required({ name }: ReadCall, part: Part | undefined): Part {
+  if (part !== undefined) return part;
+  throw new RheaError(
+    "VERSION_UNSUPPORTED",
+    `${name}: a store cannot read at one instant: finish the cluster's upgrade`,
+  );
 }
 
 /** The last of `parts`, which are in key order, that starts at or before the key. */

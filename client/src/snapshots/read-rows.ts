@@ -12,16 +12,7 @@ import { readModeOf, wantsOneInstant, type ReadMode } from "../read-mode.js";
 import { covers } from "../routing/route.js";
 import { backOff, lockedCut } from "./cut.js";
 import { ExpiryGroups, withWholeGroups } from "./expiry-groups.js";
-import {
-  areOneInstant,
-  areStamped,
-  areUnchanged,
-  belowSnapshotsLevel,
-  partAt,
-  partOf,
-  sendTo,
-  type Part,
-} from "./parts.js";
+import { required, areOneInstant, areStamped, areUnchanged, partAt, partOf, sendTo, type Part } from "./parts.js";
 import { readPinned, withPins } from "./pins.js";
 import { ReadCall, responseOf } from "./read-call.js";
 import { shareRead, type Found } from "./shared-reads.js";
@@ -39,7 +30,7 @@ interface RowOptions extends ConsistentReadOptions {
 interface Rows {
   /** In the order of the keys, with their revisions. They share memory with the stores' messages. */
   readonly rows: (KeyValue | undefined)[];
-  /** False if the options opted out, the cluster is below feature level 9, or the values exceeded `maxBytes`. */
+  /** False if the options opted out, or the values exceeded `maxBytes`. */
   readonly isConsistent: boolean;
 }
 
@@ -100,10 +91,7 @@ async function readFound(
       maxBytes,
     );
     endFirstRound?.();
-    if (!areStamped(parts)) {
-      if (options?.consistent === true && parts.length > 1) throw belowSnapshotsLevel(call);
-      return [found, false];
-    }
+    if (!areStamped(parts)) return [found, false];
     // A shared read validates even a single part, because another call may have joined after the store read it.
     if (await (endFirstRound ? areUnchanged : areOneInstant)(call, parts)) return [found, true];
     const cut = await lockedCut(call, parts, { pin: true, isRetry: attempt > 0 });
@@ -146,7 +134,8 @@ async function readCurrent(
         const response = responseOf(result, operation);
         for (const { value } of response.result.entries) bytes += value.length;
         if (bytes <= maxBytes) found.push(...response.result.entries);
-        parts.push(bytes <= maxBytes ? partOf(response, response.route, keysOf(pieces)) : undefined);
+        const part = snapshot ? required(call, partOf(response, response.route, keysOf(pieces))) : undefined;
+        parts.push(bytes <= maxBytes ? part : undefined);
       },
     },
     call.options,

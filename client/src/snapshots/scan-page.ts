@@ -11,7 +11,6 @@ import { MAX_BUF_SIZE, readCurrentPage, readPageAt, restAfter, type Page } from 
 import type { Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
 import { encodeRangeToken, rangeUpTo, summarize } from "../transactions/range-check.js";
-import { requireRangeChecks } from "../transactions/range-scan.js";
 import { encodePosition } from "../watch/position.js";
 import { decodeCursor, encodeCursor, type Cursor, type PagedScan } from "./cursor.js";
 import { positionOf, takeCut } from "./cut.js";
@@ -40,7 +39,7 @@ export interface ScanPageOptions extends SnapshotScanOptions {
   readonly forWatch?: boolean | undefined;
   /** Default false. True, with `forWatch` on the first page: that watch can ask for `previous` values. */
   readonly previous?: boolean | undefined;
-  /** Default false. True: each page has a `rangeToken`, and each entry its `version`. Needs feature level 10. */
+  /** Default false. True: each page has a `rangeToken`, and each entry its `version`. */
   readonly forTransaction?: boolean | undefined;
 }
 
@@ -60,7 +59,7 @@ export interface ScanPage {
 
 /** The client's call for paging across processes. */
 export interface ScanPageCalls {
-  /** Reads one page. Rejects with SNAPSHOT_EXPIRED if the cursor's instant is gone. Needs feature level 9. */
+  /** Reads one page. Rejects with SNAPSHOT_EXPIRED if the cursor's instant is gone. */
   scanPage(options?: ScanPageOptions): Promise<ScanPage>;
 }
 
@@ -110,7 +109,6 @@ async function firstPage(call: ReadCall, plan: ScanPlan, options: ScanPageOption
   if (forWatch && !consistent) throw new RheaError("INVALID_ARGUMENT", "option forWatch needs consistent pages");
   const range = { start: plan.start, end: plan.end };
   const summary = options.forTransaction === true ? new RangeDigest().summary() : null;
-  if (summary !== null) await requireRangeChecks(call, plan);
   await startRecording(call, range, options);
   const parts = consistent ? await takeCut(call, range, true) : [];
   let page: ScanPage | undefined;

@@ -57,7 +57,7 @@ export interface Snapshot {
 /** The client's call for snapshots. */
 export interface SnapshotCalls {
   /**
-   * Takes a snapshot with every write that was acknowledged before the call. Close it after use. Needs feature level 9.
+   * Takes a snapshot with every write that was acknowledged before the call. Close it after use.
    */
   snapshot(options?: SnapshotOptions): Promise<Snapshot>;
 }

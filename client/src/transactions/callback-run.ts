@@ -1,12 +1,10 @@
 /** One run of a transaction's callback: gives it `tx`, buffers its writes, and commits them if its reads still hold. */
 import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
-import { TTL_CHECKS_LEVEL, TxnOp, TxnResult } from "@rhea/proto";
+import { TxnOp, TxnResult } from "@rhea/proto";
 import { INTERACTIVE_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import type { LockGrant } from "../calls/atomic.js";
 import type { CallContext } from "../calls/call-context.js";
-import { hasLevel } from "../calls/older-stores.js";
-import { evaluateByRead } from "../calls/read-only-transaction.js";
 import { entryOf, planScan, type Entry, type ScanOptions } from "../calls/scan-options.js";
 import {
   deleteOf,
@@ -18,7 +16,6 @@ import {
 } from "../calls/transaction-command.js";
 import { encodeKey, quoteKey, type Key, type KeyRange, type Value } from "../keys.js";
 import type { TtlOptions } from "../options.js";
-import { ReadCall } from "../snapshots/read-call.js";
 import type { Version } from "../version.js";
 import type { Deadline } from "./deadline.js";
 import { ObservedTtls } from "./observed-ttls.js";
@@ -49,7 +46,7 @@ export interface InteractiveTransaction {
    * The entries of a range in key order, as `getEntry` returns them. The callback runs again if a key is added, written
    * or removed there before the commit. A scan that reaches its `limit` guards the range only up to its last entry.
    * Renewals count as for `getEntry`, but only those of keys that the callback writes.
-   * Rejects with BATCH_TOO_LARGE beyond `TRANSACTION_LIMITS`. Needs feature level 10.
+   * Rejects with BATCH_TOO_LARGE beyond `TRANSACTION_LIMITS`.
    */
   scan(options?: TransactionScanOptions): Promise<Entry[]>;
   /** As `scan`, greatest key first. */
@@ -101,16 +98,10 @@ export class CallbackRun {
   /** Returns the key of a conflict, if there was one. A run that only read took effect at its last read. */
   async commit(deadline: Deadline): Promise<string | undefined> {
     if (this.writes.size + this.#lockChecks.length === 0) return undefined;
-    const ttlChecks = this.#ttls.checks(this.writes);
-    const [first] = ttlChecks;
-    const isAtomic = first === undefined || (await this.#canCheckTtls(first.key, deadline));
-    // During an upgrade, a read just before the commit is the best available. Refusing would break running programs.
-    const early = isAtomic ? undefined : await evaluateByRead(this.#ctx, ttlChecks, deadline.remaining());
-    if (early?.ok === false) return this.#reads.keyOf(early.failed);
     const options = deadline.remaining();
     const entries = [
       ...this.#reads.checks(),
-      ...(isAtomic ? ttlChecks : []),
+      ...this.#ttls.checks(this.writes),
       ...this.#lockChecks,
       ...this.writes.values(),
     ];
@@ -119,17 +110,10 @@ export class CallbackRun {
     const { failedEntry, revisions } = TxnResult.decode(result.value ?? EMPTY_BYTES);
     if (revisions.length > 0) this.#setVersions(revisions);
     if (result.applied) return undefined;
-    // A store that has not yet learned of feature level 9 names no check.
     const failed = entries[failedEntry ?? 0];
     if (failed?.ops !== TxnOp.TXN_CHECK_LOCK) return this.#reads.keyOf(failed);
     const message = `transaction: lock ${quoteKey(failed.key)} is no longer held, so nothing was written`;
     throw new RheaError("LOCK_LOST", message, { details: { maybeApplied: false } });
-  }
-
-  #canCheckTtls(key: Buffer, deadline: Deadline): Promise<boolean> {
-    return ReadCall.run(this.#ctx, "transaction", deadline.remaining(), (call) =>
-      hasLevel(call, TTL_CHECKS_LEVEL, toLatin1(key)),
-    );
   }
 
   #setVersions(revisions: readonly number[]): void {

@@ -3,20 +3,13 @@
  * stores evaluate at the commit, summarizes only the stored entries, since checks see the state before the writes. A
  * scan that reaches its limit is checked only up to its last entry.
  */
-import { EMPTY_BYTES, RheaError, isInRange, toLatin1 } from "@rhea/common";
-import { RANGE_CHECKS_LEVEL, TRANSACTION_LIMITS, TxnOp, needsLevel } from "@rhea/proto";
-import { hasLevel } from "../calls/older-stores.js";
+import { EMPTY_BYTES, isInRange, toLatin1 } from "@rhea/common";
+import { TRANSACTION_LIMITS, TxnOp } from "@rhea/proto";
 import type { Entry, ScanPlan } from "../calls/scan-options.js";
 import type { TransactionEntry } from "../calls/transaction-command.js";
 import { scanAtOneInstant } from "../snapshots/consistent-scan.js";
 import type { ReadCall } from "../snapshots/read-call.js";
-import { firstKeyIn, rangeCheck, rangeUpTo, summarize } from "./range-check.js";
-
-/** Stores refuse a range check too, but the client would retry that until its timeout. Throws VERSION_UNSUPPORTED. */
-export async function requireRangeChecks(call: ReadCall, plan: ScanPlan): Promise<void> {
-  if (!(await hasLevel(call, RANGE_CHECKS_LEVEL, firstKeyIn(plan))))
-    throw new RheaError("VERSION_UNSUPPORTED", needsLevel("reading a range for a transaction", RANGE_CHECKS_LEVEL));
-}
+import { rangeCheck, rangeUpTo, summarize } from "./range-check.js";
 
 /** A buffered put, as a read returns it. It has no version yet. `stored`: the entry that it replaces. */
 export function entryOfPut(put: TransactionEntry, stored: Entry | undefined): Entry {
@@ -31,12 +24,11 @@ export async function scanWithWrites(
   plan: ScanPlan,
   writes: ReadonlyMap<string, TransactionEntry>,
 ): Promise<{ readonly entries: Entry[]; readonly check: TransactionEntry }> {
-  await requireRangeChecks(call, plan);
   const own = [...writes].filter(([key]) => isInRange(key, plan.start, plan.end)).map(([, write]) => write);
   const puts = own.filter(({ ops }) => ops === TxnOp.TXN_PUT);
   // Each delete may hide a stored entry. One key beyond `rangeKeys` is enough for `summarize` to refuse the scan.
   const limit = Math.min(plan.limit + own.length - puts.length, TRANSACTION_LIMITS.rangeKeys + 1);
-  const stored = await scanAtOneInstant(call, { ...plan, limit, withVersions: true }, true);
+  const stored = await scanAtOneInstant(call, { ...plan, limit, withVersions: true });
   const storedByKey = new Map(puts.length === 0 ? [] : stored.map((entry) => [toLatin1(entry.key), entry]));
   const entries = stored
     .filter(({ key }) => !writes.has(toLatin1(key)))

@@ -4,7 +4,7 @@
  * scanned, the stores confirm each further read instead, by a transaction of checks. Keys are Latin-1.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
-import { SNAPSHOTS_LEVEL, TRANSACTION_LIMITS, TxnOp, TxnResult, needsLevel, type KeyValue } from "@rhea/proto";
+import { TRANSACTION_LIMITS, TxnOp, TxnResult, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import type { Entry, ScanPlan } from "../calls/scan-options.js";
 import { sendTransaction, type TransactionEntry } from "../calls/transaction-command.js";
@@ -190,13 +190,12 @@ export class ReadSet {
 
   async #readRows(keys: readonly string[], mayOmitValues = false): Promise<Rows> {
     const options = { ...this.#deadline.remaining(), readFrom: "leader", mayOmitValues } as const;
-    const { rows, isConsistent } = await readRows(
+    const { rows } = await readRows(
       this.#ctx,
       keys.map((key) => fromLatin1(key)),
       options,
       "transaction",
     );
-    if (!isConsistent) throw new RheaError("VERSION_UNSUPPORTED", needsLevel("transaction", SNAPSHOTS_LEVEL));
     return new Map(keys.map((key, at) => [key, rows[at]]));
   }
 }

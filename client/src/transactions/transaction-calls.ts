@@ -23,7 +23,7 @@ export interface TransactionCalls {
    * Runs `callback` as one strictly serializable transaction on keys of any regions, and resolves with its result. If a
    * key or range that it read has changed, it runs again; conflicting transactions take turns, oldest first. If it
    * throws, nothing is written and the call rejects with that error. `timeoutMs` and `signal` cover all runs. A commit
-   * with an unknown outcome rejects with `details.maybeApplied`, and is not run again. Needs feature level 9.
+   * with an unknown outcome rejects with `details.maybeApplied`, and is not run again.
    */
   transaction<T>(callback: TransactionCallback<T>, options?: CallOptions): Promise<T>;
 }

@@ -15,7 +15,7 @@ import { RunningWatch, type Watch } from "./watch.js";
 
 /** The watching call of the client. */
 export interface WatchCalls {
-  /** Starts a watch that delivers whole transactions. Rejects with VERSION_UNSUPPORTED below feature level 9. */
+  /** Starts a watch that delivers whole transactions.  */
   watch(options: WatchOptions & { readonly atomic: true }): Promise<AtomicWatch>;
   /**
    * Resolves when the watch has begun: it reports every change that is made from then on, or from `from` on, exactly
@@ -50,11 +50,12 @@ export function createWatchCalls(ctx: CallContext, retrying: RetryDependencies):
         throw new CompactedError(encodePosition(position, clusterId));
       const retries = new Retries(retrying, plan);
       if (!plan.isAtomic) return new RunningWatch({ ctx, retries, requests, plan, clusterId }, position, pages);
-      // The first pages are of different instants. A resumed watch takes the cut only to check the feature level.
+      if (plan.from !== undefined) return new RunningAtomicWatch(ctx, retries, plan, position);
+      // The first pages are of different instants.
       const leftMs = Math.max(1, Math.ceil(deadlineMs - clock.monotonicMs()));
       const cut = await currentPosition(ctx, plan.range, { timeoutMs: leftMs, signal });
       signal?.throwIfAborted();
-      return new RunningAtomicWatch(ctx, retries, plan, plan.from === undefined ? cut : position);
+      return new RunningAtomicWatch(ctx, retries, plan, cut);
     } catch (cause) {
       cancel();
       throw signal?.aborted === true ? new RheaError("CANCELLED", "watch: cancelled by the caller", { cause }) : cause;

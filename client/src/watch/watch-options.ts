@@ -24,7 +24,7 @@ export interface WatchOptions extends CallOptions, StalenessOptions {
    * that too.
    */
   readonly previous?: boolean | undefined;
-  /** Default false. True: delivers whole transactions, also across regions. Needs feature level 9. */
+  /** Default false. True: delivers whole transactions, also across regions. */
   readonly atomic?: boolean | undefined;
   /**
    * With `atomic`: the limit on one batch, counting keys, values and 512 bytes per event. At least 1 MiB; default 256

@@ -38,7 +38,7 @@ function* writeByName<T extends { name: string }>(
   }
 }
 
-/** Undefined if the buckets are empty, as in snapshots of builds before feature level 8. Throws CORRUPTION. */
+/** Undefined if the buckets are empty, as in snapshots of early releases. Throws CORRUPTION. */
 export function readAuth(file: FileBytes, bolt: BoltReader): ImageAuth | undefined {
   const readByName = <T extends { name: string }>(bucket: string, codec: Pick<MessageCodec<T, never>, "decode">): T[] =>
     Array.from(bolt.bucket(bucket) ?? [], ({ key, value }) => {

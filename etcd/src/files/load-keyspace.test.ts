@@ -9,14 +9,10 @@ import { loadKeyspace, type LoadSource, type LoadTarget } from "./load-keyspace.
 import { readKeyspaceRows } from "./read-rows.js";
 
 /** Loads the keyspace `b`. Its users are sent twice, as after a lost response. */
-function load(rig: Rig, source: LoadSource, featureLevel = 8) {
+function load(rig: Rig, source: LoadSource) {
   const manage: Rig["manage"] = (request) => rig.beginManaging({ ...request, name: "b" });
   const target: LoadTarget = {
-    async create(_, keyspace) {
-      const info = await manage({ ...keyspace, action: Action.KEYSPACE_CREATE });
-      Object.assign(rig.store(1).replicaOf("b")!.group, { featureLevel });
-      return info;
-    },
+    create: (_, keyspace) => manage({ ...keyspace, action: Action.KEYSPACE_CREATE }),
     loadAuth: (_, auth) => Promise.all([1, 2].map(() => manage({ auth, action: Action.KEYSPACE_LOAD_AUTH }))),
     load: (_, rows) => manage({ ...rows, action: Action.KEYSPACE_LOAD }),
     replay: (_, batch) => manage({ ...batch, action: Action.KEYSPACE_REPLAY }),
@@ -47,10 +43,9 @@ const READ_A: Permission = { permType: 0, key: Buffer.from("a"), rangeEnd: EMPTY
 describe("loading a keyspace", function () {
   this.timeout(20_000);
 
-  it("copies the live keys, leases and users from rows of feature level 7, but no tokens @slow", async () => {
+  it("copies the live keys, leases and users , but no tokens @slow", async () => {
     const rig = await Rig.start();
     const [source, copy, root] = [rig.at(1), rig.at(2, "b"), { name: "root", password: "pw" }];
-    rig.peer(1).featureLevel = 7;
     await source.fill(keysUpTo(5_500));
     await source.must("LeaseGrant", { id: -5n, ttl: 600 });
     await source.must("Put", { key: "k00001", value: "new", lease: -5n });
@@ -80,23 +75,17 @@ describe("loading a keyspace", function () {
   });
 
   it("never serves when its users and roles cannot be loaded @slow", async () => {
-    const cases: [Partial<ImageAuth>, RegExp, number?][] = [
-      [{}, /needs feature level 8/, 7],
+    const cases: [Partial<ImageAuth>, RegExp][] = [
       [{ users: [user("ada", `$2a$31$${"a".repeat(53)}`)] }, /user "ada" has bcrypt cost 31/],
       [{ users: [user("ada"), user("ada")] }, /repeated/],
       [{ users: keysUpTo(6_000).map((name) => user(name)) }, /may take 1048576 bytes/],
       [{ roles: [{ name: "r", permissions: Array.from({ length: 2_049 }, () => READ_A) }] }, /2048 permissions/],
     ];
-    for (const [auth, why, level] of cases) {
+    for (const [auth, why] of cases) {
       const rig = await Rig.start();
-      await assert.rejects(load(rig, onlyAuth(auth), level), why);
+      await assert.rejects(load(rig, onlyAuth(auth)), why);
       assert.notEqual((await rig.manage({ name: "b" })).state, KeyspaceState.KEYSPACE_SERVING);
     }
-  });
-
-  it("needs no upgrade for a source without users or roles", async () => {
-    const { info } = await load(await Rig.start(), onlyAuth({ isEnabled: false }), 7);
-    assert.equal(info.state, KeyspaceState.KEYSPACE_SERVING);
   });
 
   it("drops permissions that grant nothing in etcd", async () => {

@@ -22,7 +22,7 @@ export interface LoadSource {
   readonly auth: ImageAuth | undefined;
   readonly leases: readonly ImageLease[];
   keys(): Iterable<KeyValue> | AsyncIterable<KeyValue>;
-  /** Loaded in place of `keys`. It needs feature level 10, and the lease of every live key. */
+  /** Loaded in place of `keys`. It needs the lease of every live key. */
   readonly history?: History | undefined;
   /**
    * Called after everything is loaded. Resolves to the source's newest revision, or throws if the loaded data must not
@@ -74,8 +74,7 @@ const CALL_BYTES = 2 << 20;
 const MAX_REVISION = KEYSPACE_LOAD_LIMITS.revision;
 
 /**
- * Rejects with ALREADY_EXISTS, or with an error that says what became of the keyspace. A source with users or roles
- * needs feature level 8.
+ * Rejects with ALREADY_EXISTS, or with an error that says what became of the keyspace.
  */
 export async function loadKeyspace(
   keyspaces: LoadTarget,

@@ -3,7 +3,7 @@
  * state/auth-commands.ts.
  */
 import { EMPTY_BYTES } from "@rhea/common";
-import { KEYSPACE_AUTH_LEVEL, toBytes, type KeyspaceUser } from "@rhea/proto";
+import { toBytes, type KeyspaceUser } from "@rhea/proto";
 import {
   AuthNameRequest,
   AuthNamesResponse,
@@ -98,16 +98,14 @@ export function* grantPermission(context: CallContext, request: Uint8Array): Wor
 
 /** Returns the hash to store for a new password. Hashing is expensive, so this requires root first. */
 function* hashOf(context: CallContext, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
-  const { passwords, group } = context.replica;
+  const { passwords } = context.replica;
   const { password, hashedPassword } = given;
   (yield* context.begin()).requireRoot();
-  const hasBcrypt = group.featureLevel >= KEYSPACE_AUTH_LEVEL;
   if (hashedPassword === "") {
-    const format = hasBcrypt && fitsBcrypt(password) ? "bcrypt" : "scrypt";
+    const format = fitsBcrypt(password) ? "bcrypt" : "scrypt";
     return password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(context.outbox, password, format));
   }
   const invalid = (why: string) => new EtcdError(CODE.invalidArgument, `rhea: the hashed password ${why}`);
-  if (!hasBcrypt) throw invalid(`needs feature level ${KEYSPACE_AUTH_LEVEL}: finish the upgrade, or send the password`);
   if (password !== "") throw invalid("came with a password: send only one of them");
   const hash = Buffer.from(hashedPassword, "base64");
   // All keyspaces share a store's hashing queue, so only the cluster's administrators may set slower hashes.
@@ -167,7 +165,7 @@ export function* authenticate(context: CallContext, request: Uint8Array): Work<R
 function* addBcryptHash(context: CallContext, name: string, checked: KeyspaceUser, password: string): Work<void> {
   const { replica, outbox } = context;
   const { group, passwords, rehashing } = replica;
-  if (!isScryptHash(checked.password) || !fitsBcrypt(password) || group.featureLevel < KEYSPACE_AUTH_LEVEL) return;
+  if (!isScryptHash(checked.password) || !fitsBcrypt(password)) return;
   if (replica.state.authStore.users.get(name)?.bcryptHash !== null || rehashing.has(name)) return;
   if (!group.isLeader) throw ERRORS.misdirected;
   rehashing.add(name);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { KeyspaceAction, REVISION_SAMPLES_LEVEL } from "@rhea/proto";
+import { KeyspaceAction } from "@rhea/proto";
 import { Rig, keysUpTo } from "../testing/test-cluster.js";
 
 const compactedOf = (rig: Rig): number => rig.peer(1).replica.state.record.compactedRevision;
@@ -67,16 +67,5 @@ describe("automatic compaction", () => {
       return compactedOf(rig);
     };
     assert.deepEqual([await compactedWith(60_000), await compactedWith(0), await compactedWith(40_000)], [0, 0, 2]);
-  });
-
-  it("works during an upgrade, without a command that older stores lack", async () => {
-    const rig = await Rig.start({ historyMs: 10_000 });
-    for (const peer of rig.log.peers.values()) peer.featureLevel = REVISION_SAMPLES_LEVEL - 1;
-    await rig.at(1).must("Put", { key: "k" });
-    const { length } = rig.log.entries;
-    await rig.time.advance(9_000);
-    assert.equal(rig.log.entries.length, length);
-    await rig.time.advance(3_000);
-    assert.equal(compactedOf(rig), 2);
   });
 });

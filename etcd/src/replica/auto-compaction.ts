@@ -1,5 +1,5 @@
 /** Compacts the revisions that are older than a keyspace's `history`, by the samples of revision-samples.ts. */
-import { REVISION_SAMPLES_LEVEL, RevisionSample, toBytes } from "@rhea/proto";
+import { RevisionSample, toBytes } from "@rhea/proto";
 import { CompactionRequest } from "@rhea/proto/etcd";
 import type { Group } from "../host.js";
 import type { Action } from "../state/commands.js";
@@ -23,10 +23,6 @@ type Propose = (action: Action, request: Uint8Array) => Promise<unknown>;
 export class AutoCompaction {
   readonly #deps: Dependencies;
   readonly #propose: Propose;
-  /** Taken by every replica, on its monotonic clock, until the feature level allows replicated samples. */
-  #localSamples: readonly RevisionSample[] = [];
-  /** The keyspace may be deleted and recreated between two ticks. */
-  #sampledId = 0;
   #proposedAtMs: number;
   #isProposing = false;
 
@@ -40,21 +36,13 @@ export class AutoCompaction {
     const { state, group } = this.#deps;
     const { record, revision } = state;
     const retentionMs = retentionMsOf(state);
-    if (this.#sampledId !== record.id) [this.#localSamples, this.#sampledId] = [[], record.id];
     if (retentionMs === 0 || !isCompactable(state, revision)) return;
-    const isReplicated = group.featureLevel >= REVISION_SAMPLES_LEVEL;
-    if (!isReplicated)
-      this.#localSamples = withSample(state, this.#localSamples, { atMs: nowMs, revision }) ?? this.#localSamples;
     if (!group.isLeader || this.#isProposing) return;
 
-    const expired = Math.max(
-      revisionAt(record.revisionSamples, group.now() - retentionMs),
-      revisionAt(this.#localSamples, nowMs - retentionMs),
-    );
+    const expired = revisionAt(record.revisionSamples, group.now() - retentionMs);
     if (isCompactable(state, expired))
       this.#submit("compact", toBytes(CompactionRequest, { revision: expired }), nowMs);
-    else if (isReplicated && this.#isSampleDue(nowMs))
-      this.#submit("sampleRevision", toBytes(RevisionSample, { revision }), nowMs);
+    else if (this.#isSampleDue(nowMs)) this.#submit("sampleRevision", toBytes(RevisionSample, { revision }), nowMs);
   }
 
   #isSampleDue(nowMs: number): boolean {

@@ -3,18 +3,7 @@
  * store with a replica.
  */
 import { fromLatin1 } from "@rhea/common";
-import {
-  DEFAULT_KEYSPACE,
-  KEYSPACE_AUTH_LEVEL,
-  KeyspaceAction,
-  KeyspaceInfo,
-  MANUAL_ALARM_LEVEL,
-  ManageKeyspaceRequest,
-  WEIGHTS_LEVEL,
-  toBytes,
-  weightOf,
-  needsLevel,
-} from "@rhea/proto";
+import { DEFAULT_KEYSPACE, KeyspaceAction, KeyspaceInfo, ManageKeyspaceRequest, toBytes, weightOf } from "@rhea/proto";
 import {
   AlarmAction,
   AlarmRequest,
@@ -140,7 +129,7 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   // Disarming lists only an alarm that it clears.
   const isRaised = action === AlarmAction.GET ? hasAlarm(context.replica) : state.record.isOutOfSpace;
   const isListed = matchesType && (isRaised || action === AlarmAction.ACTIVATE);
-  const isManual = action === AlarmAction.ACTIVATE && group.featureLevel >= MANUAL_ALARM_LEVEL;
+  const isManual = action === AlarmAction.ACTIVATE;
   if (matchesType && action !== AlarmAction.GET)
     yield* context.write(isManual ? "raiseManualAlarm" : "setAlarm", request, { cost: RECORD_COST });
   // The alarm belongs to the whole keyspace, so it is listed under the leader. A change echoes the request's member, as
@@ -313,7 +302,7 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
   const { state, group, name } = replica;
   const request = decode(ManageKeyspaceRequest, bytes);
   if (outbox.call.caller !== null || request.name !== name) throw ERRORS.permissionDenied;
-  checkManagement(request, group.featureLevel);
+  checkManagement(request);
   const isGrowing =
     request.action === KeyspaceAction.KEYSPACE_LOAD ||
     (request.action === KeyspaceAction.KEYSPACE_REPLAY && request.keys.length > 0);
@@ -326,14 +315,6 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
         (request.action === KeyspaceAction.KEYSPACE_REPLAY ? ", and compact the source or use --without-history" : ""),
     );
   const isAuthLoad = request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH;
-  if (
-    (isAuthLoad || request.action === KeyspaceAction.KEYSPACE_SET_PASSWORD) &&
-    group.featureLevel < KEYSPACE_AUTH_LEVEL
-  )
-    throw new EtcdError(
-      CODE.unimplemented,
-      needsLevel(`keyspace ${name}: this`, KEYSPACE_AUTH_LEVEL, group.featureLevel),
-    );
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.health.catchUp();
   else if (request.action === KeyspaceAction.KEYSPACE_COMPARE) {
     yield* replica.health.catchUp();
@@ -341,7 +322,6 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
   } else yield* context.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
   const { regionId, leaderStoreId } = group;
   const stored = state.record.settings;
-  const settings =
-    stored !== null && group.featureLevel >= WEIGHTS_LEVEL ? { ...stored, weight: weightOf(stored) } : stored;
+  const settings = stored && { ...stored, weight: weightOf(stored) };
   return new Reply().raw(toBytes(KeyspaceInfo, { ...describe(state), settings, name, regionId, leaderStoreId }));
 }

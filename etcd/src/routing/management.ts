@@ -51,7 +51,7 @@ export class Management {
     const problem = keyspaceNameProblem(name);
     if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
     try {
-      checkManagement(request, this.#host.featureLevel());
+      checkManagement(request);
       if (action === KeyspaceAction.KEYSPACE_CREATE) await this.#place(name);
       return KeyspaceInfo.decode(await callUnary(this.#routeTo(name), KeyspaceMethods.Manage.path, bytes));
     } catch (error) {

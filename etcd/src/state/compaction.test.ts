@@ -89,24 +89,18 @@ describe("the quota", () => {
     await rig.at(1).must("Put", { key: "k", value });
   });
 
-  for (const [level, error] of [
-    [10, NO_SPACE],
-    [9, undefined],
-  ] as const) {
-    it(`${error === undefined ? "clears" : "keeps"} a client's alarm at feature level ${level}`, async () => {
-      const rig = await Rig.start();
-      const caller = rig.at(2);
-      rig.peer(1).featureLevel = level;
-      await caller.must("Put", { key: "k" });
-      await caller.must("Alarm", { action: 1, alarm: 1 });
-      await caller.must("Compact", { revision: 2, physical: true });
-      await rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, settings: { quotaBytes: 2 << 20 } });
-      assert.equal((await caller.ask("Put", { key: "k" })).error, error);
-      await caller.must("Alarm", { action: 2, alarm: 1 });
-      await caller.must("Put", { key: "k" });
-      assert.equal(rig.peer(1).replica.state.keepsAlarm, false);
-    });
-  }
+  it("keeps a client's alarm until it is disarmed", async () => {
+    const rig = await Rig.start();
+    const caller = rig.at(2);
+    await caller.must("Put", { key: "k" });
+    await caller.must("Alarm", { action: 1, alarm: 1 });
+    await caller.must("Compact", { revision: 2, physical: true });
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, settings: { quotaBytes: 2 << 20 } });
+    assert.equal((await caller.ask("Put", { key: "k" })).error, NO_SPACE);
+    await caller.must("Alarm", { action: 2, alarm: 1 });
+    await caller.must("Put", { key: "k" });
+    assert.equal(rig.peer(1).replica.state.keepsAlarm, false);
+  });
 
   for (const [level, isRaised] of [
     [11, true],

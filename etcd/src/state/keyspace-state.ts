@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
-import { KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, QUOTA_ALARM_LEVEL, toBytes } from "@rhea/proto";
+import { rulesAt, KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, toBytes } from "@rhea/proto";
 import { KeyValue, type KeyValueInit } from "@rhea/proto/etcd";
 import type { LoadedRows, Row, Rows } from "../host.js";
 import { IdMap } from "../id-map.js";
@@ -196,7 +196,7 @@ export class KeyspaceState {
    */
   requireQuota(bytes: number, featureLevel: number): void {
     if (!this.#record.isOutOfSpace && this.bytes + bytes <= this.quotaBytes) return;
-    const isFull = this.isNearQuota || (featureLevel >= QUOTA_ALARM_LEVEL && bytes <= this.quotaBytes);
+    const isFull = this.isNearQuota || (rulesAt(featureLevel).alarmsAtFirstRefusal && bytes <= this.quotaBytes);
     if (!this.#record.isOutOfSpace && isFull) this.update({ isOutOfSpace: true });
     throw ERRORS.noSpace;
   }

@@ -1,4 +1,4 @@
-/** What the cluster's administrator does to a keyspace's users and roles. Needs feature level 8. */
+/** What the cluster's administrator does to a keyspace's users and roles. */
 import type { KeyspaceAuth, ManageKeyspaceRequest } from "@rhea/proto";
 import { PermissionType, StoredRole, StoredUser, type Permission } from "@rhea/proto/etcd";
 import { bcryptHashProblem, isScryptHash } from "../password-hash.js";

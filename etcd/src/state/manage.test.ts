@@ -54,17 +54,10 @@ describe("a keyspace's weight", () => {
     assert.deepEqual(await weights(rig), [1, 1, 1]);
   });
 
-  it("is refused out of range, and by a receiving store or a leader below feature level 8", async () => {
+  it("is refused out of range", async () => {
     const rig = await Rig.start();
     const set = (weight: number) => rig.manage({ action, settings: { weight } });
     for (const weight of [0, 101]) await assert.rejects(set(weight), { code: "INVALID_ARGUMENT", message: /1 to 100/ });
-    const unsupported = { code: "VERSION_UNSUPPORTED", message: /needs feature level 8, and the cluster is at 7/ };
-    rig.featureLevel = 7;
-    await assert.rejects(set(2), unsupported);
-    rig.featureLevel = 8;
-    rig.peer(1).featureLevel = 7;
-    await assert.rejects(set(2), unsupported);
-    assert.equal((await set(1)).settings?.weight, null);
   });
 });
 
@@ -231,12 +224,10 @@ describe("a keyspace that is loaded", () => {
     assert.deepEqual(rig.peer(2).published, rig.peer(1).published);
   });
 
-  it("replaces none without forLoading, or below feature level 9", async () => {
+  it("replaces none without forLoading", async () => {
     const rig = await Rig.start();
     const request = { action: CREATE, id: 2, replacesId: 1 };
     await assert.rejects(rig.manage(request), /need forLoading/);
-    rig.peer(1).featureLevel = 8;
-    await assert.rejects(rig.manage({ ...request, forLoading: true }), { code: "VERSION_UNSUPPORTED" });
   });
 
   it("takes nothing of a batch with a bad row, or one over the quota", async () => {

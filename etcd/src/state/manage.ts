@@ -7,19 +7,14 @@
  */
 import { toLatin1 } from "@rhea/common";
 import {
-  KEYSPACE_CLIENTS_LEVEL,
   KEYSPACE_LOAD_LIMITS,
-  KEYSPACE_REPLACE_LEVEL,
-  KEYSPACE_REPLAY_LEVEL,
   KEYSPACE_SETTINGS,
   KeyspaceAction,
   KeyspaceState as Phase,
   ManageKeyspaceRequest,
   TENANT_WEIGHT,
-  needsClientsLevel,
   weightOf,
   weightProblem,
-  needsLevel,
   type KeyspaceInfoInit,
   type KeyspaceSettings,
 } from "@rhea/proto";
@@ -45,18 +40,13 @@ const LIMITS = {
 } as const;
 const NUMBERS = ["quotaBytes", "historyMs", "progressMs", "maxRequestBytes", "maxTxnOps", "tokenTtlMs"] as const;
 const ACTIONS: readonly number[] = Object.values(KeyspaceAction);
-const REPLAY_ACTIONS: readonly number[] = [
-  KeyspaceAction.KEYSPACE_REPLAY,
-  KeyspaceAction.KEYSPACE_COMPARE,
-  KeyspaceAction.KEYSPACE_SET_CUTOVER,
-];
 
 /**
  * Validates a request before it is proposed. The receiving store checks too, because an older leader would propose
  * fields that it does not know.
  */
-export function checkManagement(request: ManageKeyspaceRequest, featureLevel: number): void {
-  const { name, action, id, settings, owner, keys, leases, revision } = request;
+export function checkManagement(request: ManageKeyspaceRequest): void {
+  const { action, id, settings, owner, keys, leases, revision } = request;
   if (!ACTIONS.includes(action)) throw invalid(request, `this store knows no action ${action}; upgrade it`);
   if (action !== KeyspaceAction.KEYSPACE_DESCRIBE && (id < 1 || !Number.isSafeInteger(id)))
     throw invalid(request, `${id} is no id`);
@@ -70,39 +60,29 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
     if (value !== null && (value < min || value > max))
       throw invalid(request, `${setting} is ${value}; allowed: ${min} to ${max}`);
   }
-  const problem = weightProblem(settings, featureLevel);
-  if (problem?.code === "INVALID_ARGUMENT") throw invalid(request, problem.message);
-  if (problem !== undefined) throw new EtcdError(CODE.unimplemented, `keyspace ${name}: ${problem.message}`);
-  checkTokenTtl(request, featureLevel);
-  checkClientSettings(request, featureLevel);
-  checkReplacement(request, featureLevel);
-  checkReplay(request, featureLevel);
+  const problem = weightProblem(settings);
+  if (problem !== undefined) throw invalid(request, problem);
+  checkTokenTtl(request);
+  checkClientSettings(request);
+  checkReplacement(request);
+  checkReplay(request);
 }
 
-function checkReplay(request: ManageKeyspaceRequest, featureLevel: number): void {
-  const { name, action, follows, forLoading, replacesId, cutoverId } = request;
+function checkReplay(request: ManageKeyspaceRequest): void {
+  const { follows, forLoading, replacesId, cutoverId } = request;
   if (follows !== null && (!forLoading || replacesId !== null || follows.length > LIMITS.nameLength))
     throw invalid(request, `follows needs forLoading, no replacesId, and at most ${LIMITS.nameLength} characters`);
   if (cutoverId !== null && !Number.isSafeInteger(cutoverId)) throw invalid(request, `${cutoverId} is no id`);
-  if (featureLevel >= KEYSPACE_REPLAY_LEVEL || (follows === null && !REPLAY_ACTIONS.includes(action))) return;
-  const what = `keyspace ${name}: loading an etcd's history`;
-  throw new EtcdError(CODE.unimplemented, needsLevel(what, KEYSPACE_REPLAY_LEVEL, featureLevel));
 }
 
-function checkReplacement(request: ManageKeyspaceRequest, featureLevel: number): void {
-  const { name, replacesId, originId, forLoading, endedLeases } = request;
+function checkReplacement(request: ManageKeyspaceRequest): void {
+  const { replacesId, originId, forLoading } = request;
   const ids = [replacesId, originId].filter((id) => id !== null);
   for (const id of ids) if (id < 1 || !Number.isSafeInteger(id)) throw invalid(request, `${id} is no id`);
   if (ids.length > 0 && !forLoading) throw invalid(request, "replacesId and originId need forLoading");
-  if (featureLevel >= KEYSPACE_REPLACE_LEVEL || ids.length + endedLeases.length === 0) return;
-  const what = ids.length > 0 ? "replacing a keyspace" : "dropping leases that ended during the copy";
-  throw new EtcdError(
-    CODE.unimplemented,
-    needsLevel(`keyspace ${name}: ${what}`, KEYSPACE_REPLACE_LEVEL, featureLevel),
-  );
 }
 
-function checkClientSettings(request: ManageKeyspaceRequest, featureLevel: number): void {
+function checkClientSettings(request: ManageKeyspaceRequest): void {
   const { name, settings } = request;
   const cas = settings?.clientCas?.certificates ?? [];
   if (cas.length > LIMITS.cas || cas.some(({ length }) => length > LIMITS.caBytes))
@@ -114,11 +94,6 @@ function checkClientSettings(request: ManageKeyspaceRequest, featureLevel: numbe
     throw invalid(request, `it may have ${LIMITS.names} client names of 1 to ${LIMITS.nameLength} characters`);
   if (names.some((one) => one !== "*" && one.includes("*")))
     throw invalid(request, "client names are not patterns: give exact names, or * alone");
-  if (featureLevel < KEYSPACE_CLIENTS_LEVEL && (kinds.includes("shared") || needsClientsLevel(settings)))
-    throw new EtcdError(
-      CODE.unimplemented,
-      `keyspace ${name}: request limits, password login and CAs of another name need feature level ${KEYSPACE_CLIENTS_LEVEL}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
-    );
 }
 
 export function* manage({ state, request: bytes, timestamp, secret }: ApplyContext): Work<void> {

@@ -122,12 +122,4 @@ describe("a keyspace that follows an etcd", () => {
     await assert.rejects(compare({ revision: 2, keys: [put("b", 2)] }), /differs .* key "b"/);
     await assert.rejects(compare({ revision: 2, keyCount: 0 }), /1 keys instead of 0/);
   });
-
-  it("needs feature level 10", async () => {
-    const { rig, replay } = await following();
-    rig.featureLevel = 9;
-    await assert.rejects(replay(), /needs feature level 10/);
-    const create = { name: "b", action: Action.KEYSPACE_CREATE, forLoading: true, follows: "etcd" };
-    await assert.rejects(rig.manage(create), /needs feature level 10/);
-  });
 });

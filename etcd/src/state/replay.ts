@@ -1,6 +1,6 @@
 /**
  * Replays an etcd's history into a loading keyspace, with its revisions, and records the cutover that may open the
- * keyspace. Needs feature level 10. See docs/internals/migration.md.
+ * keyspace. See docs/internals/migration.md.
  */
 import { EMPTY_BYTES, toLatin1 } from "@rhea/common";
 import { KEYSPACE_LOAD_LIMITS, type ManageKeyspaceRequest, type ReplayPosition } from "@rhea/proto";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CREDENTIALS_LEVEL, KeyspaceAction } from "@rhea/proto";
+import { KeyspaceAction } from "@rhea/proto";
 import { eventsOf } from "../testing/caller.js";
 import { Rig } from "../testing/test-cluster.js";
 
@@ -60,10 +60,8 @@ describe("a keyspace's login token @slow", () => {
     assert.match((await watch.answer()).error ?? "", /access to the keyspace has changed/);
   });
 
-  it("gets no lifetime below a second, or while a store is too old to enforce it", async () => {
+  it("gets no lifetime below a second", async () => {
     const rig = await Rig.start();
     await assert.rejects(setTtl(rig, 300), /at least 1 s/);
-    rig.featureLevel = CREDENTIALS_LEVEL - 1;
-    await assert.rejects(setTtl(rig, TTL_MS), /needs feature level/);
   });
 });

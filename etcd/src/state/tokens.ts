@@ -5,13 +5,7 @@
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { Clock } from "@rhea/common";
-import {
-  CREDENTIALS_LEVEL,
-  KeyspaceState as Phase,
-  needsLevel,
-  type KeyspaceUser,
-  type ManageKeyspaceRequest,
-} from "@rhea/proto";
+import { KeyspaceState as Phase, type KeyspaceUser, type ManageKeyspaceRequest } from "@rhea/proto";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 
@@ -60,14 +54,12 @@ export function unlessExpired(token: string, clock: Clock): string {
 }
 
 /** Validates a new lifetime before it is proposed. */
-export function checkTokenTtl({ name, settings }: ManageKeyspaceRequest, featureLevel: number): void {
+export function checkTokenTtl({ name, settings }: ManageKeyspaceRequest): void {
   const ttlMs = settings?.tokenTtlMs ?? 0;
   if (ttlMs === 0) return;
   const what = `keyspace ${name}: a token lifetime`;
   if (ttlMs < MIN_TTL_MS)
     throw new EtcdError(CODE.invalidArgument, `${what} must be 0 or at least 1 s, not ${ttlMs} ms`);
-  if (featureLevel < CREDENTIALS_LEVEL)
-    throw new EtcdError(CODE.unimplemented, needsLevel(what, CREDENTIALS_LEVEL, featureLevel));
 }
 
 /** Invalidates all tokens. The new auth revision ends the watches that use them. */

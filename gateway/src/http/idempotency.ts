@@ -1,6 +1,5 @@
 /** The header `Idempotency-Key`, which makes a write repeatable (docs/internals/idempotency-keys.md). */
 import { createHash } from "node:crypto";
-import type { KeyRange } from "@rhea/client";
 import { FINGERPRINT_BYTES, IDEMPOTENCY, idempotentCallsOf } from "@rhea/proto";
 import type { IdempotencyKey, IdempotentOptions } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
@@ -49,11 +48,6 @@ export function fingerprintOf({ operation }: Route, { key, query, headers }: Cal
   return createHash("sha256").update(JSON.stringify(head)).update(body).digest().subarray(0, FINGERPRINT_BYTES);
 }
 
-function firstKeyOf(target: Buffer | KeyRange | undefined): Uint8Array | undefined {
-  if (target === undefined || Buffer.isBuffer(target)) return target;
-  return Buffer.from(target.prefix ?? target.start ?? "");
-}
-
 /**
  * Claims the key in `header` for a request, and returns the options for its write. `timeoutMs` is for both together.
  * `user` is part of the key's id, because stores know a user only by a checksum of its name.
@@ -67,6 +61,6 @@ export async function claimIdempotencyKey(
   const id = createHash("sha256").update(`${digits} ${user}`).digest().subarray(0, 16);
   const key: IdempotencyKey = { id, issuedAt, fingerprint: fingerprintOf(route, call, body) };
   const deadlineMs = performance.now() + timeoutMs;
-  await idempotentCallsOf(call.kv).claim(key, firstKeyOf(route.keys(call)[0]));
+  await idempotentCallsOf(call.kv).claim(key);
   return { [IDEMPOTENCY]: key, timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())) };
 }

@@ -82,10 +82,7 @@ export interface MixCaller {
 export interface Called {
   readonly command: Command;
   readonly outcome: "read" | "written" | "failed" | "unknown";
-  /**
-   * Absent for expected rejections too: a comparison across regions below feature level 8, `keepTtl` below level 11,
-   * or an unlock after the lease.
-   */
+  /** Absent for an unlock after the lease, which is expected to be rejected. */
   readonly error?: RheaError;
 }
 
@@ -120,7 +117,7 @@ export class Mix {
   /** Each lock's grant with the highest token, so that tokens must also rise from one round to the next. */
   readonly #grants = new Map<string, Grant>();
   /** The commands to draw from, each as often as its weight. */
-  #commands: readonly Command[];
+  readonly #commands: readonly Command[];
   #serial = 0;
 
   constructor(options: MixOptions) {
@@ -260,11 +257,7 @@ export class Mix {
       if (!(error instanceof RheaError)) throw error;
       const isHarmless = error.details.maybeApplied === false || call.ops.every(({ kind }) => READS.has(kind));
       if (isHarmless) for (const { id } of begun) history.fail(id);
-      const isTooNew = command === "putKeepingTtl" && error.code === "VERSION_UNSUPPORTED";
-      if (isTooNew) this.#commands = this.#commands.filter((other) => other !== command);
-      const isExpected =
-        isTooNew || (command === "compareAndPutAll" && begun.length > 1 && error.code === "INVALID_ARGUMENT");
-      return { command, outcome: isHarmless ? "failed" : "unknown", ...(!isExpected && { error }) };
+      return { command, outcome: isHarmless ? "failed" : "unknown", error };
     }
     let hasWritten = false;
     for (const [at, { op, id }] of begun.entries()) {

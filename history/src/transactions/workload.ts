@@ -26,7 +26,6 @@ export function run(keys, args) {
   return JSON.stringify(before);
 }`;
 
-/** These work from feature level 8. */
 export const TRANSACTION_COMMANDS = [
   "atomicRead",
   "atomicAppend",
@@ -40,11 +39,11 @@ export const TRANSACTION_COMMANDS = [
   "scan",
   "merge",
 ] as const;
-/** Reads of several regions at one instant. They need feature level 9. */
+/** Reads of several regions at one instant. */
 export const SNAPSHOT_COMMANDS = ["multiGet", "fullScan", "limitedScan", "snapshot"] as const;
-/** Writes that depend on versions. They need feature level 9. */
+/** Writes that depend on versions. */
 export const VERSION_COMMANDS = ["versionAppend", "interactiveAppend"] as const;
-/** Writes that depend on ranges. They need feature level 10. */
+/** Writes that depend on ranges. */
 export const RANGE_COMMANDS = ["scanAppend", "tokenTransfer"] as const;
 export type TransactionCommand = (
   | typeof RANGE_COMMANDS
@@ -332,7 +331,7 @@ export class TransactionWorkload {
     });
   }
 
-  /** Below feature level 9 `multiGet` is no snapshot across regions, so each key is an operation of its own. */
+  /** Records each key as an operation of its own. */
   async #readEach({ name, client }: Caller, keys: readonly string[]): Promise<Values> {
     const reads = keys.map((key) => ({ key, id: this.#invokeRead(name) }));
     const values = (await client.multiGet(keys, { readFrom: "leader" })).map((value) => value?.toString());

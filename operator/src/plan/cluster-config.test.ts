@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { PdUser } from "./observed.js";
-import { NOW, actionsOf, blockedOf, observed, view, wanted } from "./testing/plan-fixture.js";
+import { NOW, actionsOf, observed, view, wanted } from "./testing/plan-fixture.js";
 import { plan } from "./plan.js";
 
 describe("settings in the plan", () => {
@@ -36,18 +36,5 @@ describe("users in the plan", () => {
     const heavy = { ...ada, weight: 5 };
     assert.deepEqual([sent(ada, heavy), sent(heavy, ada)], [[heavy], [ada]]);
     assert.deepEqual([sent(heavy, heavy), sent({ ...ada, weight: 1 }, ada)], [undefined, undefined]);
-  });
-
-  it("get their grants once, and no weights, in a cluster that is too old for weights", () => {
-    const spec = wanted({ users: [{ ...ada, weight: 5 }] });
-    const [action] = plan(pdHas(), spec, NOW).actions;
-    assert.deepEqual(action?.kind === "setClusterConfig" && action.config.users, { list: [ada] });
-    assert.deepEqual(actionsOf(pdHas(ada), spec), []);
-    assert.match(blockedOf(pdHas(ada), spec), /does not support weights/);
-  });
-
-  it("are not told again and again to a PD that knows none: the cluster is blocked", () => {
-    assert.deepEqual(actionsOf(observed(), wanted({ users: [ada] })), []);
-    assert.match(blockedOf(observed(), wanted({ users: [ada] })), /does not support users/);
   });
 });

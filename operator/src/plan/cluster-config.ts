@@ -1,4 +1,4 @@
-import { TENANT_WEIGHT, WEIGHTS_LEVEL, weightOf } from "@rhea/proto";
+import { weightOf } from "@rhea/proto";
 import { clusterSettings } from "../api/index.js";
 import { EMPTY_PLAN, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
@@ -17,11 +17,8 @@ export function planClusterConfig(context: Context): PlanPart {
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // processes default to info
   // Skip settings that this version of PD lacks, or every reconcile would send them again.
   const keys = (Object.keys(wanted) as (keyof typeof wanted)[]).filter((key) => known[key] !== undefined);
-  // Grants must not wait for an upgrade that only the weights need.
-  const dropsWeights =
-    (view.featureLevel ?? 0) < WEIGHTS_LEVEL && desired.users.some((user) => weightOf(user) !== TENANT_WEIGHT.default);
-  const users = dropsWeights ? desired.users.map(({ name, grants }) => ({ name, grants })) : desired.users;
-  const { list: revoked, blocked: unrevoked } = planRevocations(context, view);
+  const { users } = desired;
+  const { list: revoked, blocked } = planRevocations(context, view);
   const changes = [
     ...keys
       .filter((key) => wanted[key] !== known[key])
@@ -31,19 +28,6 @@ export function planClusterConfig(context: Context): PlanPart {
       "certificates revoked",
       revoked.map(({ name }) => name),
     ),
-  ];
-  const unsupported = (what: string, field: string) => ({
-    object: desired.name,
-    reason: `this version does not support ${what}: set a newer spec.image or spec.version, or remove ${field}`,
-  });
-  const blocked = [
-    ...unrevoked,
-    ...(known.users === undefined && desired.users.length > 0 ? [unsupported("users", "spec.users")] : []),
-    ...(dropsWeights && view.isBootstrapped ? [unsupported("weights", "spec.users[].weight")] : []),
-    ...(known.learners === undefined && wanted.learners > 0 ? [unsupported("learners", "spec.regions.learners")] : []),
-    ...(known.isolationLevel === undefined && wanted.isolationLevel !== ""
-      ? [unsupported("an isolation level", "spec.regions.isolationLevel")]
-      : []),
   ];
   if (changes.length === 0) return blocked.length === 0 ? EMPTY_PLAN : { actions: [], blocked };
   return {

@@ -50,10 +50,8 @@ describe("an isolation level in the plan", () => {
     assert.equal(blockedOf(observed({ view: view({ regions }) })), "region 6: too few zones");
   });
 
-  it("is told to PD, and blocks where PD does not know it", () => {
+  it("is told to PD", () => {
     const isolated = wanted({ isolationLevel: "zone" });
     assert.deepEqual(actionsOf(observed(), isolated), ["set the configuration of pd"]);
-    const { isolationLevel: _, ...config } = view().config;
-    assert.match(blockedOf(observed({ view: view({ config }) }), isolated), /does not support an isolation level/);
   });
 });

@@ -2,18 +2,7 @@ import assert from "node:assert/strict";
 import { pdSettings } from "../api/index.js";
 import type { Observed, PdRegion, ProcessState } from "./observed.js";
 import { plan } from "./plan.js";
-import {
-  DISK_LOST,
-  NOW,
-  actionsOf,
-  blockedOf,
-  observed,
-  pdStore,
-  record,
-  region,
-  view,
-  wanted,
-} from "./testing/plan-fixture.js";
+import { DISK_LOST, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
 
 const desired = wanted({ storeReplicas: 4, regionLearners: 1 });
 const config = { ...view().config, learners: 1 };
@@ -38,12 +27,10 @@ const moves = (seen: Observed) =>
   plan(seen, desired, NOW).actions.flatMap((action) => (action.kind === "replacePeer" ? action.fromStoreId : []));
 
 describe("learners in the plan", () => {
-  it("are told to PD, but not as a flag that an older image would refuse, and an older PD is named as the obstacle", () => {
+  it("are told to PD, and are a flag only where they are set", () => {
     assert.equal(pdSettings(wanted())["learners"], undefined);
     assert.equal(pdSettings(desired)["learners"], 1);
     assert.deepEqual(actionsOf(observed(), wanted({ regionLearners: 1 })), ["set the configuration of pd"]);
-    const { learners: _, ...old } = config;
-    assert.match(blockedOf(observed({ view: view({ config: old }) }), desired), /does not support learners/);
   });
 
   it("have to be there for Ready", () => {

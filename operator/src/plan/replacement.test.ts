@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { PLACEMENT_WAIT_LEVEL } from "@rhea/proto";
 import { describeStep } from "./action.js";
 import { plan } from "./plan.js";
 import type { ProcessState } from "./observed.js";
@@ -164,15 +163,6 @@ describe("plan of replacement", () => {
       (turn) => plan(withRegions(...twenty), wanted(), NOW + turn * 20_000).actions,
     );
     assert.equal(new Set(asked.map(describeStep)).size, 20);
-  });
-
-  it("asks an older PD for no more peers at once than one store accepts", () => {
-    const config = { ...view().config, operationLimit: 8 };
-    const counts = [PLACEMENT_WAIT_LEVEL - 1, PLACEMENT_WAIT_LEVEL].map((featureLevel) => {
-      const seen = observed({ ...spare, view: view({ stores: lostStores, regions: twenty, config, featureLevel }) });
-      return actionsOf(seen, wanted({ operationLimit: 8 })).length;
-    });
-    assert.deepEqual(counts, [4, 8]);
   });
 
   it("removes the dead store when nothing is left on it, and then its data", () => {

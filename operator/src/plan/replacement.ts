@@ -5,7 +5,6 @@
  * operation. A registered store becomes a tombstone only when no region has a peer on it, and its data is deleted only
  * after that. Each step is derived from PD's view, so a restarted operator continues where it stopped.
  */
-import { PLACEMENT_WAIT_LEVEL } from "@rhea/proto";
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
 import { isMember, isServing, isTransient, isEmpty, type Context, type ClassifiedStore } from "./store-health.js";
@@ -20,8 +19,6 @@ import { compareSortKeys, isRegistered } from "./victim.js";
 const RETRY_AFTER_MS = 5_000;
 /** How long the same regions are requested, when more need a repair than may run at once. */
 const ROTATION_MS = 20_000;
-/** PD adds this many peers to a store at once. An older PD puts further ones beside another voter of their region. */
-const OLDER_PD_OPERATION_LIMIT = 4;
 
 /**
  * Plans the failover of dead stores: reports lost disks to PD, moves each dead peer with PD's
@@ -161,9 +158,8 @@ function isStoreComing({ stores, desired }: Context): boolean {
 
 /** The repairs to request now. The choice rotates, so that regions for which PD has no store do not starve the rest. */
 function withinLimit(repairs: readonly Action[], { desired, now }: Context, view: PdView): readonly Action[] {
-  const isOlderPd = (view.featureLevel ?? 0) < PLACEMENT_WAIT_LEVEL;
-  const limit = Math.min(desired.operationLimit, isOlderPd ? OLDER_PD_OPERATION_LIMIT : Infinity);
-  const budget = limit - view.operations.filter((each) => each.isRunning && isReplacement(each)).length;
+  const budget =
+    desired.operationLimit - view.operations.filter((each) => each.isRunning && isReplacement(each)).length;
   if (budget <= 0 || repairs.length === 0) return [];
   const turn = desired.mode === "Reconcile" ? Math.floor(now / ROTATION_MS) : 0;
   const first = (turn % Math.ceil(repairs.length / budget)) * budget;

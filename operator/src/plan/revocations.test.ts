@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { CREDENTIALS_LEVEL } from "@rhea/proto";
 import { actionsOf, blockedOf, observed, view, wanted } from "./testing/plan-fixture.js";
 
 describe("a revocation in the plan", () => {
   const atMs = Date.parse("2026-05-01T12:00:00Z");
   const spec = wanted({ revocations: [{ beforeMs: atMs }] });
-  const cluster = ({ wallMs = atMs, notBeforeMs = atMs, featureLevel = CREDENTIALS_LEVEL }) =>
-    observed({ wallMs, administrator: { name: "demo-client", notBeforeMs }, view: view({ featureLevel }) });
+  const cluster = ({ wallMs = atMs, notBeforeMs = atMs }) =>
+    observed({ wallMs, administrator: { name: "demo-client", notBeforeMs }, view: view() });
 
   it("does not block a cluster without certificates", () => {
     assert.deepEqual([actionsOf(observed(), spec), blockedOf(observed(), spec)], [[], ""]);
@@ -15,7 +14,6 @@ describe("a revocation in the plan", () => {
   it("is reported as long as it cannot take effect", () => {
     assert.deepEqual([actionsOf(cluster({}), spec).length, blockedOf(cluster({}), spec)], [1, ""]);
     for (const [state, why] of [
-      [cluster({ featureLevel: CREDENTIALS_LEVEL - 1 }), /not revoked yet: that needs feature level/],
       [cluster({ wallMs: atMs - 1 }), /in the future/],
       [cluster({ notBeforeMs: atMs - 1 }), /must be issued first/],
     ] as const) {

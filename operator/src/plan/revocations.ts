@@ -5,7 +5,7 @@
  * with a future time is held back, since it would also refuse every replacement issued until then. The administrator's
  * waits until the operator has a newer certificate, or the operator would lock itself out of PD.
  */
-import { CREDENTIALS_LEVEL, MAX_REVOCATIONS, RevocationList, needsLevel, type Revocation } from "@rhea/proto";
+import { MAX_REVOCATIONS, RevocationList, type Revocation } from "@rhea/proto";
 import type { Blocked } from "./action.js";
 import type { PdView } from "./observed.js";
 import type { Context } from "./store-health.js";
@@ -19,19 +19,15 @@ const MAX_AUTOMATIC = MAX_REVOCATIONS - 1_024;
  */
 export function planRevocations(
   { desired, observed: { administrator, wallMs } }: Context,
-  { config, featureLevel = 0, isBootstrapped }: PdView,
+  { config, isBootstrapped }: PdView,
 ): { readonly list: readonly Revocation[]; readonly blocked: readonly Blocked[] } {
   // Without TLS there is no certificate to revoke.
   if (administrator === undefined) return { list: [], blocked: [] };
   const known = new RevocationList(config.revocations?.list);
-  const isSupported = featureLevel >= CREDENTIALS_LEVEL;
   const obstacleTo = ({ role, beforeMs }: Revocation): string | undefined => {
     if (beforeMs > wallMs) return "the time in the spec is in the future";
-    if (!isSupported) return needsLevel("that", CREDENTIALS_LEVEL, featureLevel);
     return role === "admin" && administrator.notBeforeMs < beforeMs ? "the new one must be issued first" : undefined;
   };
-  // The other obstacles pass by themselves, and must not make the cluster Stalled.
-  const waiting = isSupported ? ({ isWaiting: true } as const) : {};
   const list: Revocation[] = [];
   const blocked: Blocked[] = [];
   for (const { user, beforeMs } of desired.revocations) {
@@ -39,11 +35,12 @@ export function planRevocations(
     if (beforeMs <= known.beforeMs(wanted)) continue;
     const obstacle = obstacleTo(wanted);
     const object = user === undefined ? "administrator" : `user ${user}`;
+    // The obstacles pass by themselves, and must not make the cluster Stalled.
     if (obstacle === undefined) list.push(wanted);
     else if (isBootstrapped)
-      blocked.push({ object, reason: `its certificates are not revoked yet: ${obstacle}`, ...waiting });
+      blocked.push({ object, reason: `its certificates are not revoked yet: ${obstacle}`, isWaiting: true });
   }
-  if (!isSupported || known.entries.length >= MAX_AUTOMATIC) return { list, blocked };
+  if (known.entries.length >= MAX_AUTOMATIC) return { list, blocked };
   // Otherwise a later user of the same name would make the removed one's certificates valid again.
   for (const { name } of config.users?.list ?? [])
     if (!desired.users.some((user) => user.name === name))

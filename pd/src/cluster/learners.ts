@@ -1,5 +1,4 @@
 /** Distinguishes a region's permanent learners (read replicas) from those that await promotion or removal. Pure. */
-import { LEARNERS_LEVEL } from "@rhea/proto";
 import type { ClusterView } from "./cluster.js";
 import { isVoter, type RegionDescriptor, type RegionPeer } from "./region.js";
 
@@ -14,8 +13,7 @@ export function pinnedLearners(region: RegionDescriptor, { pins }: ClusterView):
 
 /** How many learners the region keeps. Pinned ones count toward the setting. */
 export function wantedLearners(region: RegionDescriptor, view: ClusterView): number {
-  const setting = view.featureLevel >= LEARNERS_LEVEL ? view.settings.learners : 0;
-  return Math.max(setting, pinnedLearners(region, view).length);
+  return Math.max(view.settings.learners, pinnedLearners(region, view).length);
 }
 
 /** Learners beyond the desired number, which await promotion or removal. Negative if some are missing. */

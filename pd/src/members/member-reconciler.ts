@@ -8,6 +8,7 @@
  */
 import { RheaError, TaskQueue, sleep, type Environment } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
+import { requireLevel } from "@rhea/proto";
 import type { MemberGroup } from "./member-group.js";
 import { memberToProto, removedMemberError, type MemberIdentity, type MemberRecord } from "./member.js";
 import { isRecentlyActive, planStep, removalRefusal, type MemberStep } from "./plan-step.js";
@@ -263,12 +264,7 @@ export class MemberReconciler {
   }
 
   #requireLevel(name: string, level: number): void {
-    const activeLevel = this.#options.featureLevel();
-    if (Math.max(1, level) >= activeLevel) return;
-    throw new RheaError(
-      "VERSION_UNSUPPORTED",
-      `PD member ${name} speaks feature level ${level}, the cluster is at ${activeLevel}: start a newer version`,
-    );
+    requireLevel(`PD member ${name}`, level, this.#options.featureLevel());
   }
 }
 

@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { silentLogger } from "@rhea/common";
 import { TestDisk } from "@rhea/testkit";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import { MemberRegistry } from "./member-registry.js";
 import type { MemberView } from "./member.js";
 
@@ -10,7 +11,7 @@ const told = (incarnation: number, address: string, over: Partial<MemberView> = 
   address,
   incarnation,
   version: "1",
-  featureLevel: 1,
+  featureLevel: FEATURE_LEVEL,
   state: "member",
   ...over,
 });

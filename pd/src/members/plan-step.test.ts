@@ -1,4 +1,5 @@
 import { strict as assert } from "node:assert";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import type { GroupProgress } from "./member-group.js";
 import type { MemberRecord, MemberState } from "./member.js";
 import { pickSuccessor, planStep, removalRefusal } from "./plan-step.js";
@@ -10,7 +11,7 @@ const record = (memberId: number, state: MemberState, address = "x:1"): MemberRe
   address,
   incarnation: 1,
   version: "",
-  featureLevel: 1,
+  featureLevel: FEATURE_LEVEL,
   state,
   uuid: "00",
 });

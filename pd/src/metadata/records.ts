@@ -62,6 +62,7 @@ export interface PersistedState {
   readonly operations: readonly OperationView[];
   /** PD's members, removed ones too. */
   readonly members: readonly MemberRecord[];
+  /** As recorded, which may be below `MIN_LEVEL`; 0: none. */
   readonly featureLevel: number;
   /** The marker of a metadata loss, with the progress of its rebuild. Undefined if the metadata was never lost. */
   readonly loss: PdLoss | undefined;
@@ -92,7 +93,7 @@ export class Records {
     const one = async (key: string) => (await this.#metadata.scan(key)).find((entry) => entry.key === key)?.value;
     const [bootstrap, config, ids] = [await one(CLUSTER_KEY), await one(CONFIG_KEY), await one(IDS_KEY)];
     const feature = await one(FEATURE_KEY);
-    const featureLevel = feature === undefined ? 1 : PdFeatureLevel.decode(feature).level;
+    const featureLevel = feature === undefined ? 0 : PdFeatureLevel.decode(feature).level;
     await this.#metadata.raiseFeatureLevel(featureLevel);
     const loss = await one(LOSS_KEY);
     const stores = await this.#metadata.scan("store/");

@@ -1,6 +1,14 @@
 import { strict as assert } from "node:assert";
 import { RheaError, silentLogger, retry, callOnce, type RpcMethod } from "@rhea/common";
-import { PdMethods, StoreState, type PdMember, type PdToStore, type StoreInit } from "@rhea/proto";
+import {
+  MIN_LEVEL,
+  FEATURE_LEVEL,
+  PdMethods,
+  StoreState,
+  type PdMember,
+  type PdToStore,
+  type StoreInit,
+} from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
 import {
   createProcessTime,
@@ -52,7 +60,7 @@ class Group {
         isExpected: options.isExpected ?? false,
         settings: DEFAULT_SETTINGS,
         version: "test",
-        featureLevel: options.featureLevel ?? 1,
+        featureLevel: options.featureLevel ?? MIN_LEVEL,
       },
       {
         env: { clock: time.clock, scheduler: time.scheduler, rng, disk, net: network.net, logger: silentLogger },
@@ -259,21 +267,21 @@ describe("PD's members", () => {
 
   story("raise the feature level when all speak it, keep it over failovers, and refuse who does not", async () => {
     const level = async () => (await group.askLeader(PdMethods.ClusterInfo, { header })).featureLevel;
-    assert.equal(await level(), 1);
+    assert.equal(await level(), MIN_LEVEL);
     for (const name of ["c", "b", "a"]) {
       await group.stop(name);
       await group.until("a leader", () => group.leading());
-      await group.start(name, { join: true, featureLevel: 2 });
+      await group.start(name, { join: true, featureLevel: FEATURE_LEVEL });
       await group.settled(3);
-      if (name !== "a") assert.equal(await level(), 1);
+      if (name !== "a") assert.equal(await level(), MIN_LEVEL);
     }
     const raised = () =>
-      group.until("level 2", async () => {
+      group.until("the new level", async () => {
         const found = await group.leading();
-        return found !== undefined && (await level()) === 2 ? found.leader : undefined;
+        return found !== undefined && (await level()) === FEATURE_LEVEL ? found.leader : undefined;
       });
     const leader = await raised();
-    const store = { storeId: 1, name: "s", address: "x:1", uuid: Buffer.alloc(16, 1), featureLevel: 1 };
+    const store = { storeId: 1, name: "s", address: "x:1", uuid: Buffer.alloc(16, 1), featureLevel: MIN_LEVEL };
     await assert.rejects(group.askLeader(PdMethods.PutStore, { header, store }), { code: "VERSION_UNSUPPORTED" });
     await assert.rejects(group.start("old", { join: true }), { code: "VERSION_UNSUPPORTED" });
     await group.stop(leader);
@@ -284,7 +292,7 @@ describe("PD's members", () => {
     const { firstId: storeId } = await group.askLeader(PdMethods.AllocId, { header, count: 1 });
     for (const incarnation of [1, 2, 3]) {
       const [address, version] = [`s1:${incarnation}`, `1.${incarnation}`];
-      const identity = { storeId, name: "s1", uuid: Buffer.alloc(16, 7), featureLevel: 1 };
+      const identity = { storeId, name: "s1", uuid: Buffer.alloc(16, 7), featureLevel: FEATURE_LEVEL };
       const store = { ...identity, address, version, incarnation, bootNonce: Buffer.alloc(16, incarnation) };
       await group.askLeader(PdMethods.PutStore, { header, store });
       const { stores } = await group.askLeader(PdMethods.GetStores, { header });
@@ -305,7 +313,7 @@ describe("PD's members", () => {
         uuid: Buffer.alloc(16, 7),
         incarnation: 1,
         bootNonce: Buffer.alloc(16),
-        featureLevel: 1,
+        featureLevel: FEATURE_LEVEL,
       };
       await group.askLeader(PdMethods.PutStore, { header, store });
       const { leader } = await group.settled(3);

@@ -12,7 +12,6 @@ import {
   type MemberPorts,
   type PortsConfig,
 } from "@rhea/common";
-import { ROLES_LEVEL } from "@rhea/proto";
 import { watchIdentity } from "@rhea/raft";
 import type { KvEngine, StoreEnvironment } from "@rhea/store";
 import type { ClusterSettings } from "../cluster/index.js";
@@ -260,10 +259,8 @@ async function serve(
   closers.keep(member);
   ports = await openMemberPorts(config, {
     ...env,
-    hadData: identity.isReady,
     isRevoked: (caller) => member.isRevoked(caller),
     guests: await new Records(metadata).guestAuthorities(),
-    hasRolesLevel: () => metadata.featureLevel >= ROLES_LEVEL,
     addTo: (server) => {
       member.serve(server);
       metadata.addServices(server);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import { StoreTable } from "../cluster/store-table.js";
 import type { RegionDescriptor, StoreIdentity } from "../cluster/index.js";
 import { sampleIdentity } from "../testing/samples.js";
@@ -20,7 +21,7 @@ const says = (
   led: readonly RegionDescriptor[],
   more: Partial<StoreReport> = {},
 ): StoreReport => ({
-  featureLevel: 1,
+  featureLevel: FEATURE_LEVEL,
   hasHistory: true,
   store,
   led: new Map(led.map((one) => [one.regionId, one])),

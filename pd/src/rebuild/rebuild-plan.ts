@@ -11,6 +11,7 @@
  * is incomplete. Store 4 is registered again, because most stores know it. If the highest id seen is 33, allocation
  * resumes at 1,000,033. Had a region 30 ["a", "c") been reported too, its overlap with region 10 would be a conflict.
  */
+import { MIN_LEVEL } from "@rhea/proto";
 import {
   describeRegion,
   pinsFromProto,
@@ -100,7 +101,7 @@ export function planRebuild(
     replicas: usualReplicas(chosen.regions),
     learners: Math.max(0, ...learnerSettings.map(({ perRegion }) => perRegion)),
     pins: new Map(learnerSettings.map((learners) => [learners.storeId, pinsFromProto(learners)])),
-    featureLevel: Math.max(1, ...storeReports.map(({ featureLevel }) => featureLevel)),
+    featureLevel: Math.max(MIN_LEVEL, ...storeReports.map(({ featureLevel }) => featureLevel)),
   };
 }
 

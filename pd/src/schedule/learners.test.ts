@@ -144,13 +144,11 @@ describe("requests about learners", () => {
     return planRequest({ ...blank, kind: "add-learner", origin: "user", ...more }, sampleContext(cluster));
   };
 
-  it("refuse a voter's store, a learner as leader, and a cluster that is not upgraded", () => {
+  it("refuse a voter's store, and a learner as leader", () => {
     const cluster = setUp(5, [1, 2, 3], [4]);
     assert.throws(() => plan(cluster, {}), { code: "INVALID_ARGUMENT" });
     assert.throws(() => plan(cluster, { storeId: 2 }), /has voter 702/);
     assert.throws(() => plan(cluster, { kind: "transfer-leader", storeId: 4 }), /is a learner/);
-    cluster.featureLevel = 4;
-    assert.throws(() => plan(cluster, { storeId: 5 }), /feature level 5, the cluster is at 4/);
   });
 
   it("count no learner toward a quorum", () => {

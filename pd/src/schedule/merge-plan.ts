@@ -1,5 +1,4 @@
 /** Plans a merge: the source region's peers move to the target's stores, and the target then absorbs it. Pure. */
-import { MERGE_LEVEL } from "@rhea/proto";
 import {
   sharedBoundary,
   describeRegion,
@@ -39,11 +38,6 @@ export function planBestMerge(source: RegionView, targets: readonly RegionView[]
  * split thresholds. Without `target` PD chooses.
  */
 export function planRequestedMerge(source: RegionView, target: RegionView | undefined, context: ScheduleContext) {
-  const { featureLevel } = context.view;
-  if (featureLevel < MERGE_LEVEL) {
-    const levels = `merges need feature level ${MERGE_LEVEL}, the cluster is at ${featureLevel}`;
-    return none(`${levels}: upgrade all stores and PD members first`);
-  }
   const neighbours = adjacentRegions(source, context);
   if (target === undefined) return planBestMerge(source, neighbours, context);
   if (sharedBoundary(source, target) !== undefined) return planMergeInto(source, target, context);

@@ -1,6 +1,5 @@
 /** Plans an AddOperation request: returns a proposal, finds it already done, or refuses it with the reason. Pure. */
 import { RheaError } from "@rhea/common";
-import { LEARNERS_LEVEL, SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
 import {
   describeRegion,
   isInKeyspaceRange,
@@ -149,13 +148,9 @@ function planAdd(request: OperationRequest, region: RegionView, context: Schedul
 /** A learner that is there already is only pinned. */
 function planAddLearner(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
   const { storeId } = request;
-  const { pins, featureLevel } = context.view;
+  const { pins } = context.view;
   if (storeId === 0)
     throw new RheaError("INVALID_ARGUMENT", "add-learner needs storeId: the store that gets the learner");
-  if (featureLevel < LEARNERS_LEVEL) {
-    const levels = `learners need feature level ${LEARNERS_LEVEL}, the cluster is at ${featureLevel}`;
-    refuse(region, `${levels}: upgrade all stores and PD members first`);
-  }
   const steps = learnerSteps(region, storeId, context);
   if (peerOnStore(region, storeId) !== undefined && pins.has(storeId, region))
     return { kind: "done", rationale: `store ${storeId} has a pinned learner of the region` };
@@ -304,8 +299,6 @@ function planSplit(request: OperationRequest, region: RegionView, { view }: Sche
       region,
       "keys that begin with \\xff\\xffetcd/ are where keyspaces lie, and only PD splits there: choose another key",
     );
-  if (keys.length > 1 && view.featureLevel < SEVERAL_CHILDREN_LEVEL)
-    refuse(region, "cannot split at several keys until all stores and PD members are upgraded: give one key at a time");
   return propose(
     request,
     [splitStep(keys)],

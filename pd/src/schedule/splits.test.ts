@@ -87,16 +87,13 @@ describe("a split with several children", () => {
     return outcome.kind === "done" ? undefined : outcome.proposal;
   };
 
-  it("is what a region far above its limit gets, once all stores know it", () => {
+  it("is what a region far above its limit gets", () => {
     const cluster = setUp([0, 0, 0]);
     const children = (approximateSize: number, approximateKeys: number) => {
       addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3], [], RANGE), { approximateSize, approximateKeys });
       return keysOf(checkRegion(cluster.regions.get(7)!, sampleContext(cluster)))?.length;
     };
     assert.deepEqual([children(97 << 20, 9), children(0, 9_600_000), children(2 ** 40, 99)], [1, 13, 16]);
-    cluster.featureLevel = 5;
-    assert.equal(children(0, 9_600_000), 1);
-    assert.throws(() => ask(cluster, "c", "d"), /one key at a time/);
   });
 
   it("takes keys in any order, and leaves out those at which a region starts", () => {

@@ -1,6 +1,6 @@
 /** Validates new certificate revocations. They cannot be undone, so none may lock out a holder for good. */
 import { RheaError, type Caller } from "@rhea/common";
-import { CREDENTIALS_LEVEL, MAX_REVOCATIONS, RevocationList, needsLevel, type Revocation } from "@rhea/proto";
+import { MAX_REVOCATIONS, RevocationList, type Revocation } from "@rhea/proto";
 
 const ROLES = ["client", "admin", "operator"];
 /** How far the caller's clock may be ahead. */
@@ -9,14 +9,11 @@ const CLOCK_SKEW_MS = 5 * 60_000;
 interface Context {
   readonly caller: Caller | undefined;
   readonly known: RevocationList;
-  readonly featureLevel: number;
   readonly wallMs: number;
 }
 
-/** Throws VERSION_UNSUPPORTED, INVALID_ARGUMENT or OPERATION_REFUSED. */
-export function checkRevocations(list: readonly Revocation[], { caller, known, featureLevel, wallMs }: Context): void {
-  if (list.length > 0 && featureLevel < CREDENTIALS_LEVEL)
-    throw new RheaError("VERSION_UNSUPPORTED", needsLevel("revoking certificates", CREDENTIALS_LEVEL, featureLevel));
+/** Throws INVALID_ARGUMENT or OPERATION_REFUSED. */
+export function checkRevocations(list: readonly Revocation[], { caller, known, wallMs }: Context): void {
   for (const { role, name, beforeMs } of list) {
     const invalid = (why: string) =>
       new RheaError("INVALID_ARGUMENT", `cluster config: revocation of ${JSON.stringify(name.slice(0, 50))}: ${why}`);

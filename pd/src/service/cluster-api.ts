@@ -55,12 +55,6 @@ export async function bootstrap(
   const { clusterId, records } = coordinator;
   const firstRegion = request.region;
   if (firstRegion === null) throw new RheaError("INVALID_ARGUMENT", "Bootstrap: the region is missing");
-  if (!request.isNew && !coordinator.isBootstrapped) {
-    throw new RheaError(
-      "VERSION_UNSUPPORTED",
-      "Bootstrap: the store does not say that it never held a region: start a newer version",
-    );
-  }
   const region = regionFromProto(firstRegion);
   requireFirstRegion(region, coordinator);
   const restore = awaitRestore ? { backup: "", since: Math.floor(wallMs), atBootstrap: true } : null;
@@ -134,14 +128,13 @@ export async function setClusterConfig(
     caller,
     known: coordinator.config.revocations,
     wallMs,
-    featureLevel: coordinator.featureLevel(),
   });
   for (const user of request.config?.users?.list ?? []) {
-    const problem = weightProblem(user, coordinator.featureLevel());
+    const problem = weightProblem(user);
     if (problem !== undefined)
       throw new RheaError(
-        problem.code,
-        `cluster config: user ${JSON.stringify(user.name.slice(0, 50))}: ${problem.message}`,
+        "INVALID_ARGUMENT",
+        `cluster config: user ${JSON.stringify(user.name.slice(0, 50))}: ${problem}`,
       );
   }
   if (request.config !== null) await coordinator.config.update(request.config);

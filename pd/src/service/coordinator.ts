@@ -5,6 +5,7 @@
  */
 import { RheaError, rateLimitedLogger, type Logger, type TimerHandle } from "@rhea/common";
 import type { ErrorInit } from "@rhea/proto";
+import { MIN_LEVEL } from "@rhea/proto";
 import { createCluster, sanitizeOverrides, mergeSettings, regionFromProto, type Cluster } from "../cluster/index.js";
 import { MemberReconciler } from "../members/index.js";
 import { IdAllocator, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
@@ -86,7 +87,8 @@ export class Coordinator {
     const overrides = sanitizeOverrides(options.settings, persisted.config);
     this.isBootstrapped = persisted.bootstrap !== undefined;
     const nowMs = (this.leadingSinceMs = this.nowMs());
-    this.cluster = createCluster(mergeSettings(options.settings, overrides), persisted.featureLevel);
+    const featureLevel = Math.max(persisted.featureLevel, MIN_LEVEL);
+    this.cluster = createCluster(mergeSettings(options.settings, overrides), featureLevel);
     this.config = new ConfigManager(this, options.settings, overrides);
     this.storeManager = new StoreManager(this);
     this.ids = new IdAllocator(records, persisted.idEnd, logger);
@@ -99,7 +101,7 @@ export class Coordinator {
       (operation) => this.#onOperation(operation),
     );
     this.#level = new FeatureLevel(
-      persisted.featureLevel,
+      featureLevel,
       (level) => records.saveFeatureLevel(level),
       () => this.#onLevelRaised(),
       logger,
@@ -158,7 +160,9 @@ export class Coordinator {
 
   /** The highest level that all PD members support. */
   membersLevel(): number {
-    return Math.min(...[...this.members.present(), this.#options.self()].map((one) => Math.max(1, one.featureLevel)));
+    return Math.min(
+      ...[...this.members.present(), this.#options.self()].map((one) => Math.max(MIN_LEVEL, one.featureLevel)),
+    );
   }
 
   /** Sends the region's leader the step that is due. */
@@ -267,6 +271,6 @@ export class Coordinator {
       ...this.members.present(),
       this.#options.self(),
     ];
-    return parts.map(({ featureLevel }) => Math.max(1, featureLevel));
+    return parts.map(({ featureLevel }) => featureLevel);
   }
 }

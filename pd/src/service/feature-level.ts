@@ -36,7 +36,7 @@ export class FeatureLevel {
    * read in the same synchronous step, or an older store could register before `required` has risen.
    */
   maybeRaise(supported: readonly number[]): Promise<void> {
-    const least = Math.max(1, Math.min(...supported));
+    const least = Math.min(...supported);
     if (supported.length > 0 && least > this.#activeLevel && this.#raisingTo === 0) this.#raising = this.#raise(least);
     return this.#raising;
   }

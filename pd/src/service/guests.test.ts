@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { silentLogger, type Caller, type RpcMethod, type RpcServer } from "@rhea/common";
 import {
+  MIN_LEVEL,
   FEATURE_LEVEL,
   PdMethods,
   StepKind,
@@ -177,21 +178,20 @@ describe("a PD with guests", () => {
   });
 
   it("has a feature level for each cluster, and takes no member that a guest is too new for", async () => {
-    const { call, admit, register, time, records, pd } = await start(undefined, {
-      self: () => ({ ...SELF, featureLevel: 5 }),
+    const { call, register, time, records, pd } = await start(undefined, {
+      self: () => ({ ...SELF, featureLevel: MIN_LEVEL }),
     });
-    await register(HOST, 5);
-    await assert.rejects(admit(A), { code: "OPERATION_REFUSED", message: /member a speaks feature level 5/ });
+    await register(HOST, MIN_LEVEL);
     await time.advance(1_000);
-    assert.equal((await call(HOST, m.ClusterInfo)).featureLevel, 5);
+    assert.equal((await call(HOST, m.ClusterInfo)).featureLevel, MIN_LEVEL);
     await pd.close();
 
     const upgraded = await start(records);
     await upgraded.admit(A);
     await upgraded.time.advance(1_000);
     const level = async (id: number) => (await upgraded.call(id, m.ClusterInfo)).featureLevel;
-    assert.deepEqual([await level(HOST), await level(A)], [5, FEATURE_LEVEL]);
-    const member = { name: "b", address: "b:1", uuid: new Uint8Array(16), featureLevel: 5 };
+    assert.deepEqual([await level(HOST), await level(A)], [MIN_LEVEL, FEATURE_LEVEL]);
+    const member = { name: "b", address: "b:1", uuid: new Uint8Array(16), featureLevel: MIN_LEVEL };
     await assert.rejects(upgraded.call(HOST, m.AddMember, member), { code: "VERSION_UNSUPPORTED" });
   });
 

@@ -8,7 +8,6 @@
  */
 import { RheaError, TaskQueue, type Caller } from "@rhea/common";
 import {
-  GUESTS_LEVEL,
   type AddGuestRequest,
   type GuestInfoInit,
   type PdGuestRecord,
@@ -35,8 +34,6 @@ export class Guests {
   readonly #options: GuestsOptions;
   readonly #admitted = new Map<number, { readonly record: PdGuestRecord; readonly guest: Guest }>();
   readonly #changes = new TaskQueue();
-  /** A guest's record is being written, so members must already support guests. */
-  #isAdmitting = false;
   #isClosed = false;
 
   /** Begins to load each guest; none waits for another. */
@@ -75,8 +72,7 @@ export class Guests {
 
   /** The feature level that a member of PD must support for the guests' sake. */
   requiredLevel(): number {
-    const least = this.#isAdmitting || this.#admitted.size > 0 ? GUESTS_LEVEL : 0;
-    return Math.max(least, ...this.all().map(({ requiredLevel }) => requiredLevel));
+    return Math.max(0, ...this.all().map(({ requiredLevel }) => requiredLevel));
   }
 
   list(): GuestInfoInit[] {
@@ -116,14 +112,9 @@ export class Guests {
       const admittedAt = Math.floor(clock.wallMs());
       const record = { clusterId, name, authorities, origin, admittedAt, removed: false };
       const loss = lossAtRegistration(request, host, admittedAt);
-      this.#isAdmitting = true;
-      try {
-        await host.records.saveGuest(record, loss);
-        logger.log("info", "admitted a guest", { clusterId, name, origin, hasData: loss !== undefined });
-        if (!this.#isClosed) await this.#admit(record);
-      } finally {
-        this.#isAdmitting = false;
-      }
+      await host.records.saveGuest(record, loss);
+      logger.log("info", "admitted a guest", { clusterId, name, origin, hasData: loss !== undefined });
+      if (!this.#isClosed) await this.#admit(record);
     });
   }
 
@@ -182,12 +173,6 @@ export class Guests {
   }
 
   #requireCapacity(): void {
-    const { host, self } = this.#options;
-    const old = [...host.members.present(), self()].find(({ featureLevel }) => featureLevel < GUESTS_LEVEL);
-    if (old !== undefined) {
-      const why = `PD member ${old.name} speaks feature level ${old.featureLevel}, guests need ${GUESTS_LEVEL}`;
-      throw new RheaError("OPERATION_REFUSED", `${why}: upgrade all members first`);
-    }
     if (this.#admitted.size >= MAX_GUESTS)
       throw new RheaError("OPERATION_REFUSED", `PD has ${MAX_GUESTS} guests, and takes no more: use another PD`);
   }

@@ -1,4 +1,4 @@
-/** Validates a registering store: its identity, incarnation (start count), name, address and feature level. Pure. */
+/** Validates a registering store: its identity, incarnation (start count), name and address. Pure. */
 import { RheaError } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "@rhea/raft";
 import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } from "../cluster/index.js";
@@ -29,16 +29,6 @@ export function requireAdmissible(identity: StoreIdentity, view: ClusterView, no
     }
     if (known === undefined || other.isConnected) requireOtherAddress(identity, other);
   }
-}
-
-/** Throws VERSION_UNSUPPORTED for a store that does not support the active feature level. */
-export function requireLevel({ storeId, name, featureLevel, version }: StoreIdentity, activeLevel: number): void {
-  // A store that reports no level supports level 1.
-  if (Math.max(1, featureLevel) >= activeLevel) return;
-  throw new RheaError(
-    "VERSION_UNSUPPORTED",
-    `store ${storeId} (${name}, version ${version}) speaks feature level ${featureLevel}, the cluster is at ${activeLevel}: start a newer version`,
-  );
 }
 
 /**

@@ -3,7 +3,7 @@
  * persisted: callers retry, also at PD's next leader.
  */
 import { RheaError, type Scheduler } from "@rhea/common";
-import { KEYSPACES_LEVEL, keyspaceNameProblem } from "@rhea/proto";
+import { keyspaceNameProblem } from "@rhea/proto";
 import { isJoint, type Cluster, type RegionView } from "../cluster/index.js";
 import type { OperationTable } from "../operations/index.js";
 import { planKeyspaceSplit, placementOf } from "../schedule/index.js";
@@ -72,10 +72,6 @@ export class KeyspacePlacer {
     const { cluster, loss } = this.#pd;
     const problem = keyspaceNameProblem(name);
     if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
-    if (cluster.featureLevel < KEYSPACES_LEVEL) {
-      const levels = `keyspaces need feature level ${KEYSPACES_LEVEL}, the cluster is at ${cluster.featureLevel}`;
-      throw new RheaError("VERSION_UNSUPPORTED", `${levels}: upgrade all stores and PD members first`);
-    }
     const refuse = (why: string) => new RheaError("OPERATION_REFUSED", `keyspace ${name} cannot be placed: ${why}`);
     const placement = placementOf(name, cluster);
     if (placement.kind !== "placed" && loss.blocksScheduling)

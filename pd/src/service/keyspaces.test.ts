@@ -1,13 +1,6 @@
 import { strict as assert } from "node:assert";
 import { fromLatin1 } from "@rhea/common";
-import {
-  HotRange,
-  KEYSPACES_LEVEL,
-  RebuildRecordsRequest,
-  StepKind,
-  keyspaceRange,
-  type AddOperationRequestInit,
-} from "@rhea/proto";
+import { HotRange, RebuildRecordsRequest, StepKind, keyspaceRange, type AddOperationRequestInit } from "@rhea/proto";
 import { keyspaceOf, type ClusterSettings } from "../cluster/index.js";
 import { header, operationRequest, overWire } from "../testing/requests.js";
 import { ScaleSimulation, spread } from "../testing/scale/simulation.js";
@@ -88,12 +81,11 @@ describe("placing a keyspace", function () {
     assert.equal(sim.regions.size, 11);
   });
 
-  it("is refused for a bad name, and below its feature level", async () => {
+  it("is refused for a bad name", async () => {
     const sim = new VirtualCluster({ replicas: 1 });
-    await sim.bootstrap(await sim.addStore({}, KEYSPACES_LEVEL - 1));
+    await sim.bootstrap(await sim.addStore());
     await sim.time.advance(1000);
     await assert.rejects(askOnce(sim, "A/b"), { code: "INVALID_ARGUMENT" });
-    await assert.rejects(askOnce(sim, "a"), { code: "VERSION_UNSUPPORTED", message: /level 7, the cluster is at 6/ });
   });
 
   it("is refused where a boundary lies inside its range, until the advice is followed", async () => {

@@ -63,18 +63,6 @@ describe("the setting learners", () => {
     await sim.addStore();
     await assertSettles(sim, 1);
   });
-
-  it("waits until every store is upgraded @slow", async () => {
-    const sim = new VirtualCluster({ learners: 1 });
-    const old = await sim.addStore({}, 4);
-    await sim.bootstrap(old);
-    for (let i = 0; i < 3; i++) await sim.addStore();
-    await assertSettles(sim, 0);
-    sim.kill(old);
-    old.featureLevel = 5;
-    await sim.restart(old);
-    await assertSettles(sim, 1);
-  });
 });
 
 describe("a learner that was added manually", () => {

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { MERGE_LEVEL, PeerRole, RegionStats, StepKind, StoreToPd, type AddOperationRequestInit } from "@rhea/proto";
+import { PeerRole, RegionStats, StepKind, StoreToPd, type AddOperationRequestInit } from "@rhea/proto";
 import { DEFAULT_SETTINGS, type ClusterSettings } from "../cluster/index.js";
 import { header, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
@@ -121,15 +121,6 @@ describe("merges that someone asks for", () => {
     sim.kill(stores[2]!);
     await sim.time.advance(25_000);
     await refused(/is down or behind/, left, middle);
-  });
-
-  it("wait for the feature level", async () => {
-    const sim = new VirtualCluster({ mergeAfterMs: 1000, replicas: 1 });
-    await sim.bootstrap(await sim.addStore({}, MERGE_LEVEL - 1));
-    await sim.presplit(2, 0);
-    await sim.time.advance(MINUTE);
-    await assert.rejects(merge(sim, inOrder(sim)[0]!), /need feature level 6, the cluster is at 5/);
-    assert.equal(sim.regions.size, 2);
   });
 
   it("hold both regions until they are cancelled", async () => {

@@ -23,7 +23,7 @@ const identityOf = (storeId: number, uuid: string) => sampleIdentity(storeId, { 
 const newcomerOf = (storeId: number) => ({ ...identityOf(storeId, "ff"), name: "new", address: "new:1" });
 
 /** A store begins a cluster with a region that has the next two ids. */
-function begin({ leading }: VirtualCluster, { storeId }: { readonly storeId: number }, isNew = true) {
+function begin({ leading }: VirtualCluster, { storeId }: { readonly storeId: number }) {
   const region = {
     regionId: storeId + 1,
     startKey: Buffer.alloc(0),
@@ -31,7 +31,7 @@ function begin({ leading }: VirtualCluster, { storeId }: { readonly storeId: num
     epoch: { confVer: 1, version: 1 },
     peers: [{ peerId: storeId + 2, storeId, role: 0 as const }],
   };
-  return bootstrap(leading, { header, store: null, region, isNew }, 0);
+  return bootstrap(leading, { header, store: null, region, isNew: true }, 0);
 }
 
 /** PD loses its records while only these stores are there to be asked. */
@@ -215,7 +215,6 @@ describe("PD that lost its records", () => {
     await wipe(sim, []);
     const newcomer = newcomerOf(await sim.leading.ids.allocate(3));
     await sim.leading.storeManager.putStore(newcomer);
-    await assert.rejects(begin(sim, newcomer, false), /newer version/);
     assert.equal((await begin(sim, newcomer)).won, true);
     for (const store of stores) store.isAlive = true;
     await sim.reconnect();

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { silentLogger, type RpcChannel } from "@rhea/common";
-import { PdMethods } from "@rhea/proto";
+import { FEATURE_LEVEL, PdMethods } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { MemberRegistry } from "../members/index.js";
@@ -8,7 +8,15 @@ import { MemoryMetadata, Records, type MetadataEntry } from "../metadata/index.j
 import type { Coordinator } from "./coordinator.js";
 import { createPd } from "./pd.js";
 
-const SELF = { memberId: 1, name: "a", address: "a:1", incarnation: 1, uuid: "01", version: "0", featureLevel: 1 };
+const SELF = {
+  memberId: 1,
+  name: "a",
+  address: "a:1",
+  incarnation: 1,
+  uuid: "01",
+  version: "0",
+  featureLevel: FEATURE_LEVEL,
+};
 const COMMIT_MS = 10;
 const LIMIT = { timeoutMs: 1_000 };
 
@@ -61,8 +69,8 @@ describe("a PD member on a copy of another cluster's data", () => {
 
 describe("a PD leader", () => {
   const header = { clusterId: 1 };
-  const store = (storeId: number) => ({ storeId, name: "s", address: "s:1", uuid: Uint8Array.of(storeId) });
-  const member = { header, name: "b", address: "b:2", uuid: new Uint8Array(16), featureLevel: 1 };
+  const store = (storeId: number) => ({ ...SELF, storeId, name: "s", address: "s:1", uuid: Uint8Array.of(storeId) });
+  const member = { header, name: "b", address: "b:2", uuid: new Uint8Array(16), featureLevel: FEATURE_LEVEL };
   const refusals: [string, string, (to: RpcChannel) => Promise<unknown>][] = [
     [
       "an unknown member",

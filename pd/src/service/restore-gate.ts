@@ -3,16 +3,7 @@
  * can begin closed.
  */
 import { RheaError, TaskQueue } from "@rhea/common";
-import {
-  CHECK_GATE,
-  DRILL_LEVEL,
-  DRILL_MARK,
-  PrimaryCheck,
-  RAISE_LEVEL,
-  needsLevel,
-  type PdBootstrapRecord,
-  type SetRestoreRequest,
-} from "@rhea/proto";
+import { CHECK_GATE, DRILL_MARK, PrimaryCheck, type PdBootstrapRecord, type SetRestoreRequest } from "@rhea/proto";
 import type { Records } from "../metadata/index.js";
 import type { SessionTable } from "./sessions.js";
 
@@ -27,7 +18,6 @@ type RestoreState = Pick<PdBootstrapRecord, "restore" | "restoredFrom">;
 interface Dependencies {
   readonly records: Records;
   readonly sessions: SessionTable;
-  featureLevel(): number;
 }
 
 export class RestoreGate {
@@ -67,9 +57,6 @@ export class RestoreGate {
   /** Begins or ends a restore, after all earlier requests; durable when it resolves. */
   change(request: SetRestoreRequest, wallMs: number): Promise<void> {
     return this.#changes.run(async () => {
-      const level = this.#pd.featureLevel();
-      if ((request.hasStandby !== null || request.isDrill) && level < DRILL_LEVEL)
-        throw new RheaError("VERSION_UNSUPPORTED", needsLevel("this change of a standby's gate", DRILL_LEVEL, level));
       const { end, generation, hasStandby } = request;
       if (hasStandby !== null) return this.#confirmPrimary(hasStandby);
       const record = await this.#readRecord();
@@ -77,7 +64,7 @@ export class RestoreGate {
         const why = `the gate is at generation ${record.gateGeneration}, not ${generation}`;
         throw new RheaError("OPERATION_REFUSED", `${why}: is another backup agent running?`);
       }
-      const state = nextState(record, request, level, wallMs);
+      const state = nextState(record, request, wallMs);
       await this.#pd.records.saveBootstrap({
         ...record,
         ...state,
@@ -106,7 +93,7 @@ export class RestoreGate {
  * Only a request that names the same backup may resume or end an unfinished restore, unless it is forced. That keeps
  * two backups from being mixed, and clients from seeing half of one. Repeating a request changes nothing.
  */
-function nextState(state: RestoreState, request: SetRestoreRequest, level: number, wallMs: number): RestoreState {
+function nextState(state: RestoreState, request: SetRestoreRequest, wallMs: number): RestoreState {
   const { restore, restoredFrom } = state;
   const { backup, end, force } = request;
   if ((backup === "" && !end) || backup.length > MAX_BACKUP_LENGTH)
@@ -115,10 +102,6 @@ function nextState(state: RestoreState, request: SetRestoreRequest, level: numbe
     throw new RheaError("OPERATION_REFUSED", `a restore of ${restore.backup} is unfinished: run that restore again`);
   if (end && request.isDrill) return { restore: null, restoredFrom: DRILL_MARK };
   if (end) return { restore: null, restoredFrom: restore?.backup === backup ? backup : restoredFrom };
-  if (restore === null && level < RAISE_LEVEL) {
-    const why = `restores need feature level ${RAISE_LEVEL}, the cluster is at ${level}`;
-    throw new RheaError("VERSION_UNSUPPORTED", `${why}: upgrade all stores and PD members`);
-  }
   return {
     restore: { backup, since: restore?.since ?? Math.floor(wallMs), atBootstrap: restore?.atBootstrap ?? false },
     restoredFrom: "",

@@ -4,6 +4,7 @@
  */
 import { RheaError, KeyedQueue, type Logger } from "@rhea/common";
 import type { StoreInit } from "@rhea/proto";
+import { requireLevel } from "@rhea/proto";
 import {
   stateForWire,
   storeToPublicProto,
@@ -16,7 +17,7 @@ import {
 import type { IdAllocator, WriteBehind, Records } from "../metadata/index.js";
 import type { OperationTable } from "../operations/index.js";
 import { unknownPeerRisk, neededVoteRisk } from "../schedule/index.js";
-import { requireAdmissible, requireLevel } from "./identity-rules.js";
+import { requireAdmissible } from "./identity-rules.js";
 import { undoRetirement } from "./stale-store.js";
 import type { MetadataLoss } from "./metadata-loss.js";
 import type { SessionTable } from "./sessions.js";
@@ -64,7 +65,8 @@ export class StoreManager {
     await this.#pd.loss.admit(identity, hasHistory);
     const nowMs = this.#pd.nowMs();
     requireAdmissible(identity, this.#pd.cluster, nowMs, logEnd);
-    requireLevel(identity, this.#pd.requiredLevel());
+    const process = `store ${identity.storeId} (${identity.name}, version ${identity.version})`;
+    requireLevel(process, identity.featureLevel, this.#pd.requiredLevel());
     const known = stores.get(identity.storeId);
     if (known === undefined && !this.#pd.ids.wasAllocated(identity.storeId)) {
       throw new RheaError("INVALID_ARGUMENT", `store id ${identity.storeId} was never allocated: get one from AllocId`);

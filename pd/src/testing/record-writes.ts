@@ -91,6 +91,7 @@ export const WRITES: Record<Write, (records: Records) => Promise<unknown>> = {
     if (store)
       await records.saveStore({
         ...store,
+        featureLevel: 1,
         ...drain,
         uuid: "0c",
         bootNonce: "0d",

@@ -25,7 +25,7 @@ export function sampleCluster(count: number, settings: Partial<ClusterSettings> 
 
 export function sampleIdentity(storeId: number, more: Partial<StoreIdentity> = {}): StoreIdentity {
   const place = { storeId, name: `s${storeId}`, address: `s${storeId}:1`, statusAddress: "", raftAddress: "" };
-  const process = { uuid: `u${storeId}`, incarnation: 1, bootNonce: "", version: "", featureLevel: 1 };
+  const process = { uuid: `u${storeId}`, incarnation: 1, bootNonce: "", version: "", featureLevel: FEATURE_LEVEL };
   return { ...place, ...process, etcdUrl: "", labels: {}, ...more };
 }
 

@@ -4,6 +4,7 @@
  */
 import { RheaError, silentLogger } from "@rhea/common";
 import {
+  MIN_LEVEL,
   FEATURE_LEVEL,
   PdToStore,
   StoreToPd,
@@ -343,7 +344,7 @@ export class VirtualCluster {
       store.listener = this.leading.heartbeats.collectReports(identity, store.stream);
       const knownStores = [...this.stores.values()].map(wireOf);
       const learners = store.received.findLast((message) => message.learners !== null)?.learners ?? null;
-      this.#send(store, { knownStores, learners, featureLevel: 1, hasHistory: store.held.size > 0 });
+      this.#send(store, { knownStores, learners, featureLevel: MIN_LEVEL, hasHistory: store.held.size > 0 });
     }
     this.#heartbeat(store, true);
     await this.time.settle();

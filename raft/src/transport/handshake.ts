@@ -1,6 +1,7 @@
 /** The handshake that opens every raft stream between two stores, and its validation. */
 import { RheaError, callerUri, type Caller } from "@rhea/common";
 import type { Handshake, HandshakeInit } from "@rhea/proto";
+import { MIN_LEVEL, tooOldError } from "@rhea/proto";
 import { MAX_NONCE_BYTES } from "../identity/boots.js";
 import { IncarnationRegistry, MAX_INCARNATION } from "../identity/incarnation-registry.js";
 
@@ -123,6 +124,7 @@ export class Handshaker {
       const clusters = `${handshake.clusterId}, this store to ${clusterId}`;
       return new RheaError("CLUSTER_MISMATCH", `${from} belongs to cluster ${clusters}: check the addresses`);
     }
+    if (handshake.featureLevel < MIN_LEVEL) return tooOldError(from);
     if (handshake.toStoreId !== storeId) {
       const stores = `store ${handshake.toStoreId}, but this is store ${storeId}`;
       return new RheaError("NOT_FOUND", `${from} looks for ${stores}: refresh the address`);

@@ -112,11 +112,4 @@ describe("an atomic watch @slow", () => {
     await time.advance(100);
     assert.deepEqual([client.stats().outstanding, timers.size], [0, 0]);
   });
-
-  it("is refused below feature level 9, as a cache is", async () => {
-    const { client, run, watch } = await start([], {}, 3, { featureLevel: 8 });
-    const from = (await run(client.watch({ prefix: "" }))).position;
-    for (const call of [() => watch(), () => watch({ from }), () => run(client.cache({ prefix: "" }))])
-      await assert.rejects(call, { code: "VERSION_UNSUPPORTED", message: /feature level 9/ });
-  });
 });

@@ -210,8 +210,8 @@ describe("calls on several keys", () => {
     await assert.rejects(client.deleteRange("b", "a"), { code: "INVALID_ARGUMENT" });
   });
 
-  it("compare and put all within one region, and refuse several below feature level 8", async () => {
-    const { client, stores, time } = await makeSimulation(["m"], {}, 3, { featureLevel: 7 });
+  it("compare and put all within one region, and across regions", async () => {
+    const { client, time } = await makeSimulation(["m"]);
     assert.equal(
       await time.finish(
         client.compareAndPutAll([
@@ -234,9 +234,9 @@ describe("calls on several keys", () => {
       { key: "a", expect: "1", update: "3" },
       { key: "x", update: "3" },
     ];
-    await assert.rejects(time.finish(client.compareAndPutAll(across)), { code: "INVALID_ARGUMENT" });
-    assert.equal((await stores.data())["a"], "1");
-    assert.equal(await time.finish(client.compareAndPutAll(across, { perRegion: true })), true);
+    assert.equal(await time.finish(client.compareAndPutAll(across)), true);
+    assert.deepEqual((await time.finish(client.multiGet(["a", "x"]))).map(String), ["3", "3"]);
+    assert.equal(await time.finish(client.compareAndPutAll(across, { perRegion: true })), false);
     assert.equal(client.stats().outstanding, 0);
   });
 });

@@ -26,7 +26,7 @@ async function start(idleMs = 600_000) {
   const request = (write: Write) => {
     const key = { id: rng.bytes(16), issuedAt: Math.floor(clock.wallMs()), fingerprint: rng.bytes(8) };
     return async (kv: RheaClient, timeoutMs?: number) => {
-      await idempotentCallsOf(kv).claim(key, Buffer.from("a"));
+      await idempotentCallsOf(kv).claim(key);
       return write(kv, { [IDEMPOTENCY]: key, timeoutMs });
     };
   };
@@ -106,16 +106,6 @@ describe("a request with an idempotency key", function () {
     await finish(working);
     assert.ok(state.count > accidents.length);
     assert.equal(await finish(one.getLatestSequence("x")), state.count);
-  });
-
-  it("is refused at once below feature level 12", async () => {
-    const { client, time } = await makeSimulation([], {}, 3, { featureLevel: 11 });
-    const key = { id: Buffer.alloc(16), issuedAt: 1, fingerprint: Buffer.alloc(8) };
-    const refusal = { code: "VERSION_UNSUPPORTED", message: /^Idempotency-Key needs feature level 12/ };
-    await assert.rejects(time.finish(idempotentCallsOf(client).claim(key, Buffer.from("a"))), refusal);
-    // A leader that has not learned of the level yet.
-    const options: IdempotentOptions = { [IDEMPOTENCY]: key, timeoutMs: 500 };
-    await assert.rejects(time.finish(client.getSequence("a", 1, options)), { code: "VERSION_UNSUPPORTED" });
   });
 
   it("learns of a full disk long before its deadline", async () => {

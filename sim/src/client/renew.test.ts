@@ -1,7 +1,5 @@
 import assert from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { ReadKind } from "@rhea/proto";
-import { wireError } from "./testing/fault-proxy.js";
 import { makeSimulation } from "./testing/simulation.js";
 
 const TTL = { ttlMs: 1_000 };
@@ -94,21 +92,4 @@ describe("keepAlive", () => {
       assert.deepEqual([lost, lost[0]?.code], [[alive.signal.reason], "KEY_LOST"]);
       assert.match(String(lost[0]), new RegExp(why));
     });
-});
-
-describe("a cluster below feature level 10", () => {
-  it("names the level for renewals and for the calls on others' locks, also if an old store denies them", async () => {
-    const { client, finish, proxy } = await start([], { timeoutMs: 500 }, 3, { featureLevel: 9 });
-    const calls = (): Promise<unknown>[] => [
-      client.renew("k", TTL),
-      client.locks().next(),
-      client.watchLock("k").next(),
-      client.breakLock("k"),
-    ];
-    const refusal = { code: "VERSION_UNSUPPORTED", message: /feature level 10/ };
-    await finish(Promise.all(calls().map((call) => assert.rejects(call, refusal))));
-    proxy.intercept = ({ operation }) =>
-      operation.read?.kind === ReadKind.READ_CONTAINS_KEY ? "serve" : wireError("PERMISSION_DENIED");
-    await finish(Promise.all(calls().map((call) => assert.rejects(call, refusal))));
-  });
 });

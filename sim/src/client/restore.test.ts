@@ -366,19 +366,6 @@ describe("a restore", function () {
     });
   });
 
-  it("deletes a keyspace first below feature level 9, and says so @slow", async () => {
-    const { kv, restorer, run, backup, restore } = await start(newRepository());
-    const clusterInfo = async () => ({ ...(await kv.admin.clusterInfo()), featureLevel: 8 });
-    await run(async () => {
-      await createKeyspace(kv, "a");
-      await backup();
-      const { plan } = await restore(REPLACE_A, { ...restorer, admin: { ...restorer.admin, clusterInfo } });
-      assert.match(plan.warnings.join(), /deleted first/);
-      const { keys, revision } = (await kv.admin.keyspaces.describe("a"))!;
-      assert.deepEqual([keys, revision], [1, plan.keyspaces[0]?.load?.revision]);
-    });
-  });
-
   it("names the ways out of a lost quorum @slow", async () => {
     const { cluster, run, restore } = await start(newRepository());
     for (const store of cluster.stores().slice(1)) store.kill();

@@ -187,20 +187,6 @@ describe("a read of several regions", () => {
     assert.deepEqual(keysOf(await time.finish(collect(snapshot.iterator({ limit: 2 })))), ["b", "d1"]);
   });
 
-  it("works as before below feature level 9, unless one instant is demanded", async () => {
-    const { client, stores, time } = await makeSimulation(SPLITS, {}, 3, { featureLevel: 8 });
-    await stores.write(KEYS);
-    assert.deepEqual(keysOf(await time.finish(client.scan())), KEYS);
-    assert.equal((await time.finish(client.multiGet(KEYS))).join(""), "vvvv");
-    const consistent = true;
-    for (const read of [
-      () => client.snapshot(),
-      () => client.scan({ consistent }),
-      () => client.multiGet(KEYS, { consistent }),
-    ])
-      assert.equal((await time.finish(rejection(read()))).code, "VERSION_UNSUPPORTED");
-  });
-
   it("refuses to be both consistent and stale", async () => {
     const { client } = await makeSimulation();
     assert.match((await rejection(client.scan({ consistent: true, maxStalenessMs: 5 }))).message, /only one of them/);

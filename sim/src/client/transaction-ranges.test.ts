@@ -160,14 +160,9 @@ describe("a transaction's scan @slow", function () {
     await assert.rejects(commit({ timeoutMs: 500 }), { message: /^atomic "w\/": timed out/ });
   });
 
-  it("refuses options that it would ignore, and a cluster below feature level 10", async () => {
-    const { kv, run } = await withKeys(["m"], {}, 3, { featureLevel: 9 });
+  it("refuses options that it would ignore", async () => {
+    const { kv, run } = await withKeys(["m"]);
     for (const options of [{ reverse: true }, { readOnlySafe: false }, { timeoutMs: 1 }])
       await assert.rejects(run(kv.transaction((tx) => tx.scan(options as object))), { code: "INVALID_ARGUMENT" });
-    const refusal = { code: "VERSION_UNSUPPORTED", message: /feature level 10/ };
-    await assert.rejects(run(kv.transaction((tx) => tx.scan())), refusal);
-    await assert.rejects(run(kv.scanPage({ forTransaction: true })), refusal);
-    const { versions } = await run(kv.atomic().put("a", "").put("z", "").commit({ versions: true }));
-    assert.deepEqual(versions?.puts, [undefined, undefined]);
   });
 });

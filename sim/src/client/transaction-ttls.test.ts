@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import type { Entry, InteractiveTransaction } from "@rhea/client";
-import { wireError } from "./testing/fault-proxy.js";
 import { makeSimulation } from "./testing/simulation.js";
 
 const [SHORT, HOUR, KEEP] = [{ ttlMs: 8_000 }, { ttlMs: 3_600_000 }, { keepTtl: true }];
@@ -36,23 +35,22 @@ const READS: readonly ((tx: InteractiveTransaction) => Promise<Entry | undefined
 
 for (const [where, splitKeys] of Object.entries({ "in one region": [], "across regions": ["m"] }))
   describe(`TTLs in a transaction ${where}`, () => {
-    for (const featureLevel of [10, 11])
-      it(`keep a renewal that follows their read, at feature level ${featureLevel} @slow`, async () => {
-        const { runsBesideRenewal, secondsLeft } = await start(splitKeys, {}, 3, { featureLevel });
-        for (const read of READS) {
-          const updates = await runsBesideRenewal(async (tx) => tx.put("k", "new", { ttlMs: (await read(tx))?.ttlMs }));
-          assert.deepEqual([updates, await secondsLeft()], [2, 3_600]);
-          const deletes = await runsBesideRenewal(
-            async (tx) => ({ ...(await read(tx)) }).ttlMs! < 60_000 && tx.delete("k"),
-          );
-          assert.deepEqual([deletes, await secondsLeft()], [2, 3_600]);
-        }
-        assert.equal(
-          await runsBesideRenewal(async (tx) => tx.put("cart", "", { ttlMs: (await tx.getEntry("k"))?.ttlMs })),
-          2,
+    it("keep a renewal that follows their read @slow", async () => {
+      const { runsBesideRenewal, secondsLeft } = await start(splitKeys);
+      for (const read of READS) {
+        const updates = await runsBesideRenewal(async (tx) => tx.put("k", "new", { ttlMs: (await read(tx))?.ttlMs }));
+        assert.deepEqual([updates, await secondsLeft()], [2, 3_600]);
+        const deletes = await runsBesideRenewal(
+          async (tx) => ({ ...(await read(tx)) }).ttlMs! < 60_000 && tx.delete("k"),
         );
-        assert.equal(await secondsLeft("cart"), 3_600);
-      });
+        assert.deepEqual([deletes, await secondsLeft()], [2, 3_600]);
+      }
+      assert.equal(
+        await runsBesideRenewal(async (tx) => tx.put("cart", "", { ttlMs: (await tx.getEntry("k"))?.ttlMs })),
+        2,
+      );
+      assert.equal(await secondsLeft("cart"), 3_600);
+    });
 
     it("let a renewal pass if they are only listed, or not used", async () => {
       const { runsBesideRenewal } = await start(splitKeys);
@@ -153,13 +151,5 @@ describe("a put with keepTtl", () => {
       await assert.rejects(finish<unknown>(call()), { code: "INVALID_ARGUMENT", message: /keepTtl/ });
     for (const ms of [undefined, 0, 1.5, Infinity, "5"])
       assert.throws(() => kv.atomic().checkTtl("k", ms as never), /maxTtlMs/);
-  });
-
-  it("names the feature level that it needs, also if an old store refuses it", async () => {
-    const { kv, finish, proxy } = await start([], { timeoutMs: 500 }, 3, { featureLevel: 10 });
-    const refusal = { code: "VERSION_UNSUPPORTED", message: /feature level 11/ };
-    await assert.rejects(finish(kv.put("k", "", KEEP)), refusal);
-    proxy.intercept = () => wireError("INVALID_ARGUMENT", { message: "atomic: ops 260 is not a set of TxnOp" });
-    await assert.rejects(finish(kv.put("k", "", KEEP)), refusal);
   });
 });

@@ -135,11 +135,6 @@ describe("transaction", function () {
     await refused(/version is not supported/, (tx) => tx.put("a", "1", { version: "v1-1" } as never));
   });
 
-  it("is refused below feature level 9", async () => {
-    const { time, client } = await makeSimulation(["m"], {}, 3, { featureLevel: 8 });
-    await assert.rejects(time.finish(client.transaction(increment), 100), { code: "VERSION_UNSUPPORTED" });
-  });
-
   it("commits a slow callback beside a fast one that never pauses @slow", async () => {
     const { time, connect } = await makeTimedSimulation([]);
     const state = { isDone: false, runs: 0 };

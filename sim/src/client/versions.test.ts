@@ -66,13 +66,6 @@ describe("a version as a condition", () => {
         message: /whose versions/,
       });
   });
-
-  it("is refused below feature level 9, where a failed check has no name", async () => {
-    const { kv, run } = await start(["m"], { timeoutMs: 1_000 }, 3, { featureLevel: 8 });
-    await assert.rejects(run(kv.put("a", "1", { version: "v1-1" })), { code: "VERSION_UNSUPPORTED" });
-    assert.deepEqual(await run(kv.atomic().check("a", "1").put("z", "1").commit()), { ok: false, values: [] });
-    assert.deepEqual(await run(kv.atomic().check("a", "1").get("z").commit()), { ok: false, values: [] });
-  });
 });
 
 for (const splitKeys of [[], ["g", "p"]])

@@ -45,9 +45,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   {
     name: "skipsAnEntry",
     file: `${NODE}/apply.ts`,
-    find: "      const { index, term, data } = entry;\n",
-    replace:
-      "      const { index, term } = entry;\n      const data = index % 31 === 0 && batch.length > 0 ? EMPTY_BYTES : entry.data;\n",
+    find: "const data = this.#target.sharesBuffers ? entry.data : unpooledCopy(entry.data);",
+    replace: "const data = index % 31 === 0 && batch.length > 0 ? EMPTY_BYTES : entry.data;",
     breaks: "an entry is counted and not applied where it is not the first of its batch",
     profile: "mixed",
     caughtWithin: 20,

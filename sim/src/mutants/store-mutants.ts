@@ -21,7 +21,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: "store/src/region/apply/read-entry.ts",
-        find: "outOfRangeKey: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),",
+        find: "outOfRangeKey: rulesAt(featureLevel).checksKeys ? keyOutOfRange(command, descriptor) : undefined,",
         replace: "outOfRangeKey: undefined,",
       },
     ],

@@ -6,6 +6,7 @@
 import { EMPTY_BYTES, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import { createRaftHost, openLog } from "@rhea/raft";
 import type { ConfState, HostLimits, PeerInfo, RaftHost, RaftLog, RaftObserver } from "@rhea/raft";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
 import { FINAL, isPlannedFault, SimProcess, type Incarnation } from "../world/sim-process.js";
 import type { RangeMs, SimContext } from "../world/context.js";
@@ -217,7 +218,7 @@ export class RaftProcess extends SimProcess<Running> {
       clusterId: 1,
       storeId: this.storeId,
       bootNonce: boot.env.rng.bytes(16),
-      featureLevel: 1,
+      featureLevel: FEATURE_LEVEL,
       snapshotDirectory: "/snapshots",
       limits: this.#context.params.limits,
       resolveStore: (id) => this.#context.addressOf(id),

@@ -250,8 +250,8 @@ export interface StoreEngine {
   readonly storeId: number;
   readonly host: RaftHost;
   /**
-   * The cluster's feature level, like etcd's cluster version: newer formats are not written. Starts at 1 and is
-   * persisted.
+   * The cluster's feature level, like etcd's cluster version: newer formats are not written. At least
+   * `MIN_LEVEL`, and persisted.
    */
   readonly featureLevel: number;
   /**

@@ -3,18 +3,18 @@
  * cluster version.
  */
 import { RheaError } from "@rhea/common";
-import { BASE_LEVEL, FEATURE_LEVEL } from "@rhea/proto";
+import { MIN_LEVEL, FEATURE_LEVEL } from "@rhea/proto";
 import { FEATURE_LEVEL_KEY } from "../format/keys.js";
 import { withChecksum, verifyChecksum } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 
 /**
- * Loads the persisted value; 1 if there is none. Throws VERSION_UNSUPPORTED if this build is older than the cluster.
+ * Loads the persisted value; 0 if there is none. Throws VERSION_UNSUPPORTED if this build is older than the cluster.
  */
 export function readFeatureLevel(kv: KvEngine): number {
   const record = kv.get(FEATURE_LEVEL_KEY);
-  const level = record === undefined ? BASE_LEVEL : verifyChecksum(record, "feature level").readUInt32LE(0);
+  const level = record === undefined ? 0 : verifyChecksum(record, "feature level").readUInt32LE(0);
   if (level <= FEATURE_LEVEL) return level;
   throw new RheaError(
     "VERSION_UNSUPPORTED",
@@ -32,11 +32,15 @@ export class ActiveFeatureLevel {
   /** The newest raise: it may not be durable yet. */
   #raising: { readonly level: number; readonly done: Promise<void> };
 
-  /** `stored`: from {@link readFeatureLevel}. */
+  /**
+   * `stored`: from {@link readFeatureLevel}. A level below the floor is raised with the overlay's next batch, and so no
+   * later than anything that is written for the new level.
+   */
   constructor(stored: number, overlay: Overlay) {
-    this.#level = stored;
-    this.#raising = { level: stored, done: Promise.resolve() };
+    this.#level = Math.max(stored, MIN_LEVEL);
+    this.#raising = { level: this.#level, done: Promise.resolve() };
     this.#overlay = overlay;
+    if (stored < MIN_LEVEL) this.#put(MIN_LEVEL);
   }
 
   get level(): number {
@@ -45,18 +49,21 @@ export class ActiveFeatureLevel {
 
   /**
    * Adopts a level that the cluster is known to have reached, and resolves when it is durable. Lower levels are
-   * ignored. It is written through the overlay, so earlier puts are durable no later; `requireUpgradeComparisons`
-   * relies on that.
+   * ignored.
    */
   raise(level: number): Promise<void> {
     if (level > this.#raising.level) this.#raising = { level, done: this.#persist(level) };
     return this.#raising.done;
   }
 
-  async #persist(level: number): Promise<void> {
+  #put(level: number): void {
     const record = Buffer.alloc(4);
     record.writeUInt32LE(level);
     this.#overlay.put(FEATURE_LEVEL_KEY, withChecksum(record));
+  }
+
+  async #persist(level: number): Promise<void> {
+    this.#put(level);
     await this.#overlay.flush();
     this.#level = Math.max(this.#level, level);
   }

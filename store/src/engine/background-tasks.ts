@@ -75,7 +75,7 @@ export class BackgroundTasks {
     });
     const held = { destroyer: this.destroyer, ranges: table.ranges, regions: table.regions, orphans: table.orphans };
     this.merges = new Merges({ ...parts, ...held, isClosing: store.isClosing });
-    this.transactions = new TransactionCoordinator(options, table.ranges, parts.level);
+    this.transactions = new TransactionCoordinator(options, table.ranges);
     this.space = new DiskSpaceMonitor({
       env: options.env,
       reserveBytes: limits.reserveBytes,
@@ -87,7 +87,7 @@ export class BackgroundTasks {
     this.pinnedStates = new PinnedStates(options.env);
     this.sizeChecker = new SizeChecker(options.env);
     this.#sweeper = new Sweeper(options.env);
-    this.expiryIndexes = new ExpiryIndexes(options.kv, overlay, parts.level);
+    this.expiryIndexes = new ExpiryIndexes(options.kv, overlay);
     this.#indexBuilder = new IndexBuilder({ ...options, overlay, indexes: this.expiryIndexes, regions: table.regions });
     const compared = {
       env: options.env,
@@ -106,7 +106,6 @@ export class BackgroundTasks {
     this.#upgradeComparisons = new UpgradeComparisons({
       ...compared,
       overlay,
-      featureLevel: () => parts.level.level,
       compare: (regionId) => this.comparisons.compare(regionId),
     });
   }

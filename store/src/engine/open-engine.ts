@@ -8,12 +8,12 @@
  * 4. Interrupted merges are finished, and then the regions are reconciled with the log (`planStartup`).
  * 5. The evidence of lost batches is dropped only once the affected peers are durably marked corrupt, so a crash during
  *    recovery cannot hide the loss.
- * 6. The raft host starts last.
+ * 6. The raft host starts last, once the disk is durably at `MIN_LEVEL` or above.
  *
  * `onFatal` is called at most once, whichever part fails.
  */
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
-import { FEATURE_LEVEL, REPAIRED_ENGINE_LEVEL } from "@rhea/proto";
+import { MIN_LEVEL, rulesAt, FEATURE_LEVEL } from "@rhea/proto";
 import { IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { finishMerges } from "../merge/merges.js";
 import { KeySample } from "../overlay/key-sample.js";
@@ -96,7 +96,8 @@ export async function openEngine(
     onFailed: fatal,
   });
   const comparesReplicas = options.compareIntervalMs !== undefined;
-  if (comparesReplicas && storedLevel < REPAIRED_ENGINE_LEVEL && stored.length > 0) requireUpgradeComparisons(overlay);
+  if (comparesReplicas && !rulesAt(storedLevel).hasComparedReplicas && stored.length > 0)
+    requireUpgradeComparisons(overlay);
   const replies = new FlushQueue(env.scheduler);
   const level = new ActiveFeatureLevel(storedLevel, overlay);
   const parts = { options, limits, log, durableFrame, overlay, level, counters, replies, fatal };
@@ -128,6 +129,7 @@ export async function openEngine(
   await finishMerges(kv, log);
   await engine.recover(host, planStartup(stored, log.groups(), check));
   markers.settle(check); // the affected peers are now durably marked corrupt
+  if (storedLevel < MIN_LEVEL) await overlay.flush();
   host.start();
   return engine;
 }

@@ -275,7 +275,7 @@ describe("peers that come and go", () => {
       await settled(env, Promise.all([load, destroyed]));
       assert.deepEqual(engine.regions(), []);
       const rows = await kv.iterate({ start: "", end: "" }).next(100);
-      const left = rows.filter(({ key }) => !key.startsWith("Lm"));
+      const left = rows.filter(({ key }) => !key.startsWith("Lm") && key !== "Lf");
       assert.deepEqual(left, []);
       assert.equal(tell(subject, 70, 71, "a", "b")?.state, "awaiting", "the range is free");
     });

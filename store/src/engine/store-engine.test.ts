@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind, ReadKind, type CommandInit } from "@rhea/proto";
+import { FEATURE_LEVEL, MIN_LEVEL, Command, CommandKind, ReadKind, type CommandInit } from "@rhea/proto";
 import { RheaError } from "@rhea/common";
+import { readFeatureLevel } from "../base/feature-level.js";
 import { encodeEntry } from "../format/entry.js";
+import { FEATURE_LEVEL_KEY } from "../format/keys.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
 import type { RegionHandle } from "../base/api.js";
 import {
@@ -235,15 +237,22 @@ describe("store engine", () => {
     await put(subject, "a", "3");
   });
 
+  it("raises the disk of an earlier release to the lowest feature level when it opens", async () => {
+    const subject = await open();
+    await settled(subject.env, subject.engine.close());
+    subject.kv.lose(FEATURE_LEVEL_KEY);
+    assert.equal(readFeatureLevel((await open(subject)).kv), MIN_LEVEL);
+  });
+
   it("learns the feature level from an entry that was made for it, also for its next start", async () => {
     const subject = await open();
-    assert.equal(subject.engine.featureLevel, 1);
-    const data = encodeEntry({ timestamp: 1, version: 1, confVer: 1, featureLevel: 2 });
+    assert.equal(subject.engine.featureLevel, MIN_LEVEL);
+    const data = encodeEntry({ timestamp: 1, version: 1, confVer: 1, featureLevel: FEATURE_LEVEL });
     subject.internal.node?.apply({ data });
     await subject.env.time.settle();
-    assert.equal(subject.engine.featureLevel, 2);
+    assert.equal(subject.engine.featureLevel, FEATURE_LEVEL);
     const again = await restart(subject);
-    assert.equal(again.engine.featureLevel, 2);
+    assert.equal(again.engine.featureLevel, FEATURE_LEVEL);
   });
 
   it("puts the peer into error at a command version that it does not know", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { CommandKind, EXPIRY_INDEX_LEVEL } from "@rhea/proto";
+import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import { decodeExpiryChunk } from "../format/expiry-index.js";
 import { applyStateKey } from "../format/keys.js";
@@ -49,8 +49,8 @@ async function putEach(subject: Subject, keys: string[], ttlMs: (at: number) => 
   await settled(subject.env, Promise.all(keys.map(put)));
 }
 
-async function openFilled(level = EXPIRY_INDEX_LEVEL): Promise<Subject> {
-  const subject = await openAtLevel(level);
+async function openFilled(): Promise<Subject> {
+  const subject = await openAtLevel(FEATURE_LEVEL);
   await execute(subject, putList(names("plain", PLAIN_ROWS)));
   return subject;
 }
@@ -92,8 +92,15 @@ async function split(subject: Subject, key: string, childId: number): Promise<vo
   subject.raft.setLeader(childId, true);
 }
 
+/** Leaves the disk as a release without expiry indexes would. */
+async function closeWithoutIndex(subject: Subject): Promise<void> {
+  await settled(subject.env, subject.engine.close());
+  for (const { key } of await subject.kv.iterate({ start: "Le", end: "Lj" }).next(1_000))
+    if (/^L[ei]/.test(key)) subject.kv.lose(key);
+}
+
 async function installInNewStore(subject: Subject): Promise<Subject> {
-  const other = await openAtLevel(EXPIRY_INDEX_LEVEL);
+  const other = await openAtLevel(FEATURE_LEVEL);
   await putEach(other, ["replaced"], () => 100);
   const land = await settled(subject.env, sendSnapshot(subject.internal, other));
   // The fake log does not follow a snapshot, so it must be at the same index.
@@ -180,17 +187,15 @@ describe("the expiry index", () => {
     assert.deepEqual(await keysUnder(subject, "dt"), []);
   });
 
-  it("is not written below its feature level, and is then built by one scan, also on a follower", async () => {
-    const subject = await openFilled(EXPIRY_INDEX_LEVEL - 1);
-    const { env, raft, engine } = subject;
-    await putEach(subject, names("t", 4), (at) => 500 + 5_000 * at);
-    await env.time.advance(1_000);
-    assert.deepEqual([await keysUnder(subject, "dt"), await indexKeys(subject)], [["dt1", "dt2", "dt3"], []]);
+  it("is built by one scan where an earlier release has written none, also on a follower", async () => {
+    const old = await openFilled();
+    await putEach(old, ["t1", "t2", "t3"], (at) => 5_500 + 5_000 * at);
+    await closeWithoutIndex(old);
+    const subject = await open(old);
+    const { env, raft } = subject;
     raft.setLeader(REGION, false);
-    await env.time.advance(2_000);
     const reads = countReads(subject);
-    await settled(env, engine.raiseFeatureLevel(EXPIRY_INDEX_LEVEL));
-    await env.time.advance(1_000);
+    await env.time.advance(2_000);
     assert.equal(reads.values, PLAIN_ROWS + 3);
     raft.setLeader(REGION, true);
     await env.time.advance(20_000);
@@ -200,15 +205,13 @@ describe("the expiry index", () => {
 
   for (const through of ["the upgrade", "a snapshot"]) {
     it(`finds a row below the hint that an earlier release left, after ${through}`, async () => {
-      const old = await openFilled(EXPIRY_INDEX_LEVEL - 1);
+      const old = await openFilled();
       await putEach(old, ["t"], () => 1);
-      await settled(old.env, old.engine.close());
+      await closeWithoutIndex(old);
       const state = old.internal.applyState();
       old.kv.plant(applyStateKey(REGION), encodeApplyState({ ...state, earliestExpiry: state.timestamp + 2_500 }));
       const subject =
-        through === "a snapshot"
-          ? await installInNewStore(await open(old))
-          : await openAtLevel(EXPIRY_INDEX_LEVEL, old);
+        through === "a snapshot" ? await installInNewStore(await open(old)) : await openAtLevel(FEATURE_LEVEL, old);
       await subject.env.time.advance(3_000);
       assert.deepEqual(await keysUnder(subject, "dt"), []);
     });
@@ -256,7 +259,7 @@ describe("the expiry index", () => {
   it("misses no row and leaks none through random writes, splits and restarts @slow", async () => {
     const random = createRandom(Number(process.env["SEED"] ?? 1));
     const below = (limit: number): number => random.int(limit);
-    let subject = await openAtLevel(EXPIRY_INDEX_LEVEL);
+    let subject = await openAtLevel(FEATURE_LEVEL);
     const [splitKeys, children] = [["t5", "t2", "t7", "t3"], [] as number[]];
     for (let step = 0; step < 120; step++) {
       const keys = Array.from({ length: 5 }, () => `t${below(100)}`);

@@ -147,23 +147,6 @@ describe("the sweep", () => {
     assert.deepEqual([isStored(subject, "da"), isStored(subject, "dz")], [false, false]);
   });
 
-  it("scans a large region seldom below the index's feature level, though rows expire all the time @slow", async () => {
-    const subject = await openAtLevel(9);
-    const { env, kv } = subject;
-    for (let i = 0; i < 16; i++) await put(subject, `large${i}`, "x".repeat(4 << 20));
-    for (let second = 0; second < 40; second++) await putFor(subject, `t${second}`, 500 + second * 1_000);
-    // Else the size meter would walk it too.
-    subject.engine.sizeChecker.close();
-    const iterate = kv.iterate.bind(kv);
-    let walks = 0;
-    kv.iterate = (range) => {
-      if (range.start === "k") walks++;
-      return iterate(range);
-    };
-    await env.time.advance(45_000);
-    assert.deepEqual([walks, isStored(subject, "dt39")], [12, false]);
-  });
-
   it("comes though the store restarts more often than the TTL @slow", async () => {
     let subject = await open();
     await putFor(subject, "k", 3_600_000);
@@ -176,18 +159,8 @@ describe("the sweep", () => {
   });
 });
 
-describe("commands of feature level 4", () => {
+describe("commands with a TTL or a deletion", () => {
   const [key, value] = [bytes("k"), bytes("v")];
-
-  it("stay out of the log below it", async () => {
-    const subject = await openAtLevel(3);
-    const commands: CommandInit[] = [
-      { kind: CMD_PUT, key, value, ttlMs: 1 },
-      { kind: CMD_MERGE, key, value },
-      { kind: CMD_COMPARE_AND_WRITE_ALL, entries: [{ key, remove: true }] },
-    ];
-    for (const command of commands) await refused(execute(subject, command), "VERSION_UNSUPPORTED");
-  });
 
   it("are not read into what an older leader has logged without knowing the fields", async () => {
     const subject = await open();

@@ -53,7 +53,7 @@ export class IndexBuilder {
   tick(regions: readonly Region[]): void {
     const { env, indexes } = this.#store;
     for (const region of regions) this.#examine(region);
-    if (this.#isWorking || !indexes.isEnabled || this.#queue.size + indexes.garbage.length === 0) return;
+    if (this.#isWorking || this.#queue.size + indexes.garbage.length === 0) return;
     this.#isWorking = true;
     void this.#work()
       .catch((thrown: unknown) => {

@@ -103,7 +103,7 @@ export class Sweeper {
     this.#workers--;
   }
 
-  /** Sweeps regions by scanning them: below the index's feature level, and until their first build has finished. */
+  /** Sweeps regions by scanning them, until the first build of their index has finished. */
   async #scan(regions: readonly Region[]): Promise<void> {
     const { clock, scheduler } = this.#env;
     const maybeYield = createBackgroundYielder(clock, scheduler);

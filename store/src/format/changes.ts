@@ -22,11 +22,11 @@ export interface KeyChange extends LogPosition {
   readonly value: Buffer | undefined;
   /** Undefined: there was none. `omitted`: it was not recorded. */
   readonly previous: Buffer | "omitted" | undefined;
-  /** Shared by the changes of a write of several keys, in all regions. ASCII. From feature level 9. */
+  /** Shared by the changes of a write of several keys, in all regions. ASCII. */
   readonly transactionId?: string | undefined;
-  /** The expiry group of the written or expired value, as 16 hex digits. From feature level 9. */
+  /** The expiry group of the written or expired value, as 16 hex digits. */
   readonly expiryGroup?: string | undefined;
-  /** Set if a put is only a renewal that left an expiry group: the value's revision. From feature level 10. */
+  /** Set if a put is only a renewal that left an expiry group: the value's revision. */
   readonly keptRevision?: number | undefined;
 }
 

@@ -1,8 +1,8 @@
 /** The payload of a raft entry: a format version byte, then an EntryPayload. */
 import { RheaError, asBuffer } from "@rhea/common";
-import { BASE_LEVEL, EntryPayload, FEATURE_LEVEL, toBytes, type EntryPayloadInit } from "@rhea/proto";
+import { EntryPayload, FEATURE_LEVEL, toBytes, type EntryPayloadInit } from "@rhea/proto";
 
-/** Entries above feature level 1 get their own format version, because level-1 builds check only this byte. */
+/** The first release wrote version 1, and checks only this byte. The payloads are the same. */
 const FIRST_VERSION = 1;
 const LEVELLED_VERSION = 2;
 
@@ -10,9 +10,7 @@ type WithTimestamp<Payload> = Omit<Payload, "stamp"> & { readonly timestamp: num
 
 /** Encodes one entry. Every replica applies it under its `featureLevel`. */
 export function encodeEntry({ timestamp, ...rest }: WithTimestamp<EntryPayloadInit>): Buffer {
-  const payload = { stamp: timestamp, ...rest };
-  const version = (payload.featureLevel ?? BASE_LEVEL) > BASE_LEVEL ? LEVELLED_VERSION : FIRST_VERSION;
-  return asBuffer(toBytes(EntryPayload, payload, version));
+  return asBuffer(toBytes(EntryPayload, { stamp: timestamp, ...rest }, LEVELLED_VERSION));
 }
 
 /**

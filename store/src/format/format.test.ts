@@ -129,8 +129,7 @@ describe("entry payload", () => {
 
   it("of a feature level is refused by a build that does not speak it, also by those that only look at the version", () => {
     const entry = (featureLevel: number) => encodeEntry({ timestamp: 1, version: 1, confVer: 1, featureLevel });
-    assert.equal(entry(1)[0], 1);
-    assert.notEqual(entry(2)[0], 1);
+    assert.notEqual(entry(FEATURE_LEVEL)[0], 1);
     assert.equal(decodeEntry(entry(FEATURE_LEVEL), 9).featureLevel, FEATURE_LEVEL);
     assert.throws(() => decodeEntry(entry(FEATURE_LEVEL + 1), 9), { code: "VERSION_UNSUPPORTED" });
   });

@@ -52,7 +52,7 @@ export interface RecordingLease {
   readonly until: number;
   /** Absent: it does not record previous values. `fromStep`: since when it does. */
   readonly previous?: { readonly until: number; readonly fromStep: number } | undefined;
-  /** Ordered by step. From feature level 10. */
+  /** Ordered by step. */
   readonly gaps?: readonly HistoryGap[] | undefined;
 }
 

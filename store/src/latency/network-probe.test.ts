@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { probeTargets } from "./network-probe.js";
 
-const inZones = (...zones: string[]) => zones.map((zone, i) => ({ storeId: i + 1, featureLevel: 9, labels: { zone } }));
+const inZones = (...zones: string[]) => zones.map((zone, i) => ({ storeId: i + 1, labels: { zone } }));
 
 describe("the targets of the network probe", () => {
   it("are the next three stores in a ring", () => {
@@ -10,9 +10,5 @@ describe("the targets of the network probe", () => {
 
   it("are one store of each other zone, given three zones", () => {
     assert.deepEqual(probeTargets(1, inZones("a", "a", "b", "b", "c")), [3, 5]);
-  });
-
-  it("exclude older stores", () => {
-    assert.deepEqual(probeTargets(1, [...inZones("a", "a"), { storeId: 3, featureLevel: 8 }]), [2]);
   });
 });

@@ -1,5 +1,5 @@
 /** Times round trips to a few other stores. The fastest counts, so that another store's slow link does not. */
-import { LATENCY_PING_LEVEL, LatencyMethods, withoutLoopLag, type StoreInit } from "@rhea/proto";
+import { LatencyMethods, withoutLoopLag, type StoreInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { StoreCalls } from "../base/store-calls.js";
 import type { AddressCache } from "../pd-client/address-cache.js";
@@ -16,7 +16,7 @@ const TIMEOUT = { timeoutMs: 2_000 } as const;
  */
 export function probeTargets(ownId: number, stores: readonly StoreInit[]): number[] {
   const all = stores
-    .filter(({ featureLevel = 0, diskLost }) => featureLevel >= LATENCY_PING_LEVEL && diskLost !== true)
+    .filter(({ diskLost }) => diskLost !== true)
     .map(({ storeId = 0, labels }) => ({ storeId, zone: labels?.["zone"] }))
     .sort((a, b) => a.storeId - b.storeId);
   const ring = [...all.filter(({ storeId }) => storeId > ownId), ...all.filter(({ storeId }) => storeId < ownId)];

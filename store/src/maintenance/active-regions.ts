@@ -39,7 +39,7 @@ export class ActiveRegions {
   }
 }
 
-/** If a proposal fails, or the feature level does not allow it yet, its region is due again in a second. */
+/** If a proposal fails, its region is due again in a second. */
 export function expireSessions(regions: readonly Region[], sessionMs: number, wallMs: number): void {
   for (const { region, idleMs, issuedBefore } of planExpiry(regions, sessionMs, wallMs)) {
     const command = { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore };

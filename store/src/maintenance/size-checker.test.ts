@@ -1,14 +1,26 @@
 import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
+import { applyStateKey } from "../format/keys.js";
+import { encodeApplyState } from "../format/region-record.js";
 import { chooseSplitKeys } from "../region/size/split-keys.js";
-import { REGION, bytes, execute, openAtLevel, put, restart, sendSnapshot, settled } from "../testing/test-engine.js";
+import {
+  open,
+  REGION,
+  bytes,
+  execute,
+  openAtLevel,
+  put,
+  restart,
+  sendSnapshot,
+  settled,
+} from "../testing/test-engine.js";
 import type { Subject } from "../testing/test-engine.js";
 
 const NO_LIMIT = { bytes: Infinity, keys: Infinity };
 const keyOf = (n: number): string => `k${String(n).padStart(5, "0")}`;
 
-async function filled(count: number, valueBytes: number, level = FEATURE_LEVEL): Promise<Subject> {
-  const subject = await openAtLevel(level);
+async function filled(count: number, valueBytes: number): Promise<Subject> {
+  const subject = await openAtLevel(FEATURE_LEVEL);
   const value = Buffer.alloc(valueBytes);
   const entries = Array.from({ length: count }, (_, n) => ({ key: bytes(keyOf(n)), value }));
   await subject.env.time.finish(subject.region.execute({ kind: CommandKind.CMD_PUT_LIST, entries }));
@@ -66,16 +78,11 @@ describe("measuring a region", () => {
     assert.ok(again.internal.size.bytes < 100);
   });
 
-  it("scans nothing while idle, nor after a restart, but once where the disk does not say how sure the size is", async () => {
-    for (const [level, walks] of [
-      [FEATURE_LEVEL, 0],
-      [5, 1],
-    ] as const) {
-      const subject = await filled(100, 10, level);
-      assert.equal(await walksIn(subject, 10_000), 0);
-      const again = await restart(subject);
-      assert.deepEqual([await walksIn(again, 10_000), again.internal.size.keys], [walks, 100]);
-    }
+  it("scans nothing while idle, nor after a restart", async () => {
+    const subject = await filled(100, 10);
+    assert.equal(await walksIn(subject, 10_000), 0);
+    const again = await restart(subject);
+    assert.deepEqual([await walksIn(again, 10_000), again.internal.size.keys], [0, 100]);
   });
 
   it("does not rescan a small region whenever it is written, and has its exact size within a minute", async () => {
@@ -156,14 +163,15 @@ describe("the size of a large region @slow", () => {
   });
 
   it("takes one scan after an earlier release has changed the rows", async () => {
-    const old = await openAtLevel(9);
+    const old = await openAtLevel(FEATURE_LEVEL);
     await write(old);
+    await settled(old.env, old.engine.close());
+    old.kv.plant(applyStateKey(REGION), encodeApplyState({ ...old.internal.applyState(), sizeState: undefined }));
     for (let n = 0; n < ROWS; n++) {
       if (n % 2 === 0) old.kv.plant(`dnew${n}`, Buffer.alloc(ROW_BYTES));
       old.kv.lose(`d${keyOf(n)}`);
     }
-    const subject = await restart(old);
-    await settled(subject.env, subject.engine.raiseFeatureLevel(FEATURE_LEVEL));
+    const subject = await open(old);
     assert.equal(await walksIn(subject, 10_000), 1);
     assertSize(subject.internal, ROWS / 2);
     assert.equal(await walksIn(await restart(subject), 10_000), 0);

@@ -21,7 +21,7 @@ import { RegionReports } from "../pd-client/region-reports.js";
 import { StepExecutor } from "../pd-client/step-executor.js";
 import { admitCommand } from "../service/admit.js";
 import { createStoreMetrics } from "../status/metrics.js";
-import { bytes, execute, openAtLevel, refused } from "../testing/test-engine.js";
+import { bytes, refused } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { VirtualStores } from "../testing/virtual-stores.js";
 import { propose } from "./merge-store.js";
@@ -132,8 +132,7 @@ describe("a merge", function () {
     assert.equal(stores.shape(1), "1[,m) 2[m,t) 3[t,)");
   });
 
-  it("waits for feature level 6, and no client can send its commands", async () => {
-    await refused(execute(await openAtLevel(5), { kind: CMD_MERGE_RESERVE }), "VERSION_UNSUPPORTED");
+  it("takes none of its commands from a client", async () => {
     for (const [name, kind] of Object.entries(CommandKind).filter(([one]) => one.startsWith("CMD_MERGE_"))) {
       const answer = admitCommand(Command.encode({ kind }).finish(), undefined, {} as StoreEngineOptions);
       assert.equal(answer instanceof RheaError && answer.code, "PERMISSION_DENIED", name);

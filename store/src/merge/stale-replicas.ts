@@ -5,7 +5,7 @@
  * collected.
  */
 import { overlaps, backoffMs } from "@rhea/common";
-import { MERGE_LEVEL, MergeMethods, type RegionFatesResponse } from "@rhea/proto";
+import { MergeMethods, type RegionFatesResponse } from "@rhea/proto";
 import { descriptorFromProto, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeTombstone } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
@@ -55,8 +55,8 @@ export class StaleReplicas {
    * event.
    */
   tick(changed: readonly Region[]): void {
-    const { options, orphans, level, destroyer } = this.#store;
-    if (level.level < MERGE_LEVEL || options.knownStores === undefined) return;
+    const { options, orphans, destroyer } = this.#store;
+    if (options.knownStores === undefined) return;
     const nowMs = options.env.clock.monotonicMs();
     for (const { regionId } of [...changed, ...this.#nextRoundRobin()]) this.#check(regionId, nowMs);
     for (const regionId of orphans.keys()) this.#check(regionId, nowMs);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { PdToStore, StoreToPd, type StoreToPdInit } from "@rhea/proto";
+import { FEATURE_LEVEL, PdToStore, StoreToPd, type StoreToPdInit } from "@rhea/proto";
 import { SizeChecker } from "../maintenance/size-checker.js";
 import { HotRanges } from "../region/hot-ranges.js";
 import { RegionLoad } from "../region/load.js";
@@ -54,7 +54,7 @@ describe("PdClient", () => {
     const engine = {
       regions: () => regions,
       internal: () => internal,
-      featureLevel: 1,
+      featureLevel: FEATURE_LEVEL,
       hasHistory: () => true,
       sizeChecker: new SizeChecker(env),
       heldPeers: () => [{ regionId: 1, peerId: 1, confVer: 1 }],
@@ -90,7 +90,7 @@ describe("PdClient", () => {
       heldPeers: () => [],
       destroyPeer: async () => false,
       peerCount: 1,
-      featureLevel: 1,
+      featureLevel: FEATURE_LEVEL,
       hasHistory: () => true,
       raiseFeatureLevel: async () => undefined,
       durableFrame: () => 0,

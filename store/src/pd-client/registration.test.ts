@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { FEATURE_LEVEL, StoreState, type Region } from "@rhea/proto";
+import { MIN_LEVEL, FEATURE_LEVEL, StoreState, type Region } from "@rhea/proto";
 import { readIdentity } from "@rhea/raft";
 import { createRandom, TestDisk } from "@rhea/testkit";
 import { leave, openStore, settled } from "../testing/test-engine.js";
@@ -84,7 +84,7 @@ describe("registration", () => {
     const subject = await openStore();
     const { pd, truncatedIndex } = scriptedPd();
     truncatedIndex("Bootstrap");
-    assert.equal(subject.engine.featureLevel, 1);
+    assert.equal(subject.engine.featureLevel, MIN_LEVEL);
     await assert.rejects(join(pd, subject), /cut at Bootstrap/);
     assert.equal(subject.engine.featureLevel, FEATURE_LEVEL);
   });
@@ -151,14 +151,14 @@ describe("registration", () => {
 });
 
 describe("a store with an identity", () => {
-  const empty = { storeId: 1, featureLevel: 1, hasHistory: () => false };
+  const empty = { storeId: 1, featureLevel: MIN_LEVEL, hasHistory: () => false };
 
   it("has never joined if its first start failed", () => {
     assert.equal(hasEverJoined(empty, [{ storeId: 1 }]), false);
   });
 
-  it("has joined if it has a feature level or, as in the first release, only regions or other stores' addresses", () => {
-    assert.ok(hasEverJoined({ ...empty, featureLevel: 2 }, []));
+  it("has joined if its feature level has risen, or it has regions or other stores' addresses", () => {
+    assert.ok(hasEverJoined({ ...empty, featureLevel: MIN_LEVEL + 1 }, []));
     assert.ok(hasEverJoined({ ...empty, hasHistory: () => true }, []));
     assert.ok(hasEverJoined(empty, [{ storeId: 1 }, { storeId: 2 }]));
   });

@@ -1,6 +1,6 @@
 /** Joins a store to its cluster: allocates its id, registers it with PD, and competes to bootstrap the first region. */
 import { RheaError, readWholeFile, replaceFile, retry, type Disk, type Rng } from "@rhea/common";
-import { BASE_LEVEL, PdMethods, PeerRole, StoreState, type StoreInit } from "@rhea/proto";
+import { MIN_LEVEL, PdMethods, PeerRole, StoreState, type StoreInit } from "@rhea/proto";
 import { createIdentity, type IdentityDirectories } from "@rhea/raft";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { PdChannel } from "./pd-channel.js";
@@ -75,15 +75,15 @@ export async function whenPdHasRecords(
 }
 
 /**
- * Whether PD has ever accepted this store. An identity does not show that, because it is written first. A store of the
- * first release has no feature level and may have no region, but then PD has told it of other stores.
+ * Whether PD has ever accepted this store. An identity does not show that, because it is written first. Only PD raises
+ * the feature level above the floor, and tells a store of the others.
  */
 export function hasEverJoined(
   engine: Pick<StoreEngineCore, "storeId" | "featureLevel" | "hasHistory">,
   knownStores: readonly StoreInit[],
 ): boolean {
   const knowsOthers = knownStores.some(({ storeId }) => storeId !== engine.storeId);
-  return engine.featureLevel > BASE_LEVEL || engine.hasHistory() || knowsOthers;
+  return engine.featureLevel > MIN_LEVEL || engine.hasHistory() || knowsOthers;
 }
 
 export interface JoinOptions {

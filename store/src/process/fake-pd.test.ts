@@ -47,10 +47,6 @@ describe("a store with a fake PD and a cluster key, whose peer has never answere
   it("refuses raft without the key, at its first start and after a restart", async () => {
     assert.deepEqual([await refusesRaft(), await refusesRaft()], [true, true]);
   });
-
-  it("takes it with --insecure, for an upgrade from stores that have no key", async () => {
-    assert.equal(await refusesRaft("--insecure"), false);
-  });
 });
 
 describe("the file of a fake PD", () => {

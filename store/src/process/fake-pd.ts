@@ -18,11 +18,6 @@ export interface FakePd {
   readonly regions: readonly InitialRegion[];
   /** `new`: a store without identity makes it and writes the first state. `existing`: such a store lost its disk. */
   readonly initialState: "new" | "existing";
-  /**
-   * A level that every store is known to support: it is in effect before a port opens. Not in the file. Default: the
-   * stores are asked.
-   */
-  readonly featureLevel?: number;
 }
 
 /** Parses and checks the file's text. Throws INVALID_CONFIG naming `file` and the entry. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, type Net } from "@rhea/common";
-import { FEATURE_LEVEL } from "@rhea/proto";
+import { MIN_LEVEL, FEATURE_LEVEL } from "@rhea/proto";
 import { readFeatureLevel } from "../base/feature-level.js";
 import { openStore } from "../testing/test-engine.js";
 import { startFeatureLevelPoll } from "./feature-level-poll.js";
@@ -28,13 +28,13 @@ async function start(levels: Map<number, number>) {
 
 describe("the feature level of stores without PD", () => {
   it("rises when the last listed store runs this build, and is kept for the next start", async () => {
-    const levels = new Map([[2, 1]]);
+    const levels = new Map([[2, MIN_LEVEL]]);
     const { env, kv, engine } = await start(levels);
     await env.time.advance(5_000);
-    assert.equal(engine.featureLevel, 1, "one is old, one is down");
+    assert.equal(engine.featureLevel, MIN_LEVEL, "one is old, one is down");
     levels.set(2, FEATURE_LEVEL);
     await env.time.advance(5_000);
-    assert.equal(engine.featureLevel, 1, "one is down");
+    assert.equal(engine.featureLevel, MIN_LEVEL, "one is down");
     levels.set(3, FEATURE_LEVEL);
     await env.time.advance(5_000);
     assert.equal(engine.featureLevel, FEATURE_LEVEL);
@@ -47,6 +47,6 @@ describe("the feature level of stores without PD", () => {
     close();
     levels.set(3, FEATURE_LEVEL);
     await env.time.advance(5_000);
-    assert.equal(engine.featureLevel, 1);
+    assert.equal(engine.featureLevel, MIN_LEVEL);
   });
 });

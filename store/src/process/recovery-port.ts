@@ -4,7 +4,7 @@
  * announces its address to PD separately.
  */
 import { RheaError, openMemberPorts, type RpcServer } from "@rhea/common";
-import { PdMethods, ROLES_LEVEL, STORE_RECONNECT_MS } from "@rhea/proto";
+import { PdMethods, STORE_RECONNECT_MS } from "@rhea/proto";
 import type { Identity } from "@rhea/raft";
 import type { StoreEngineOptions, StoreEnvironment } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -29,7 +29,6 @@ interface Served {
   readonly engine: StoreEngineCore;
   readonly recovery: RecoveryService;
   readonly identity: Identity;
-  readonly hadData: boolean;
   readonly revocations: Pick<RevocationCache, "isRevoked">;
 }
 
@@ -37,15 +36,13 @@ interface Served {
 export async function openRecoveryPort(
   config: StoreConfig,
   env: StoreEnvironment,
-  { engine, recovery, identity, hadData, revocations }: Served,
+  { engine, recovery, identity, revocations }: Served,
   why: string,
 ): Promise<{ readonly address: string; close(): Promise<void> }> {
   const ports = await openMemberPorts(config, {
     ...env,
-    hadData,
     isRevoked: revocations.isRevoked,
     hasOnePort: true,
-    hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,
     addTo: (server) => {
       engine.addServices(refusing(server, new RheaError("UNAVAILABLE", `store ${config.name} ${why}`)));
       recovery.addTo(server);

@@ -11,15 +11,7 @@ import {
   type Closers,
   type Disk,
 } from "@rhea/common";
-import {
-  FEATURE_LEVEL,
-  OPENING_PHASES,
-  PdMethods,
-  ROLES_LEVEL,
-  Store,
-  type ClusterConfig,
-  type StoreInit,
-} from "@rhea/proto";
+import { FEATURE_LEVEL, OPENING_PHASES, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
   claimIdentity,
@@ -171,7 +163,6 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     });
     closers.keep(engine);
     caches.users.applyWeightsTo(engine.admission);
-    if (fakePd?.featureLevel !== undefined) await engine.raiseFeatureLevel(fakePd.featureLevel);
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
@@ -379,7 +370,7 @@ async function openPorts(
   config: StoreConfig,
   { env, fakePd, statusAddress, openEtcdPort, hasOnePort }: StoreDependencies,
   claimed: Claimed,
-  { engine, recovery, hadData, revocations }: Pick<RunningStore, "engine" | "recovery" | "hadData" | "revocations">,
+  { engine, recovery, revocations }: Pick<RunningStore, "engine" | "recovery" | "revocations">,
   latency: LatencyMonitor,
 ) {
   const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
@@ -387,11 +378,8 @@ async function openPorts(
     { ...config, raftAddress: config.raftAddress ?? listed },
     {
       ...env,
-      hadData,
       isRevoked: revocations.isRevoked,
       hasOnePort: hasOnePort ?? (fakePd !== undefined && listed === undefined),
-      isWithoutPd: fakePd !== undefined,
-      hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,
       addTo: (server) => {
         engine.addServices(server);
         recovery.addTo(server);
@@ -414,7 +402,7 @@ async function serveRecovery(
   config: StoreConfig,
   { env, statusAddress }: StoreDependencies,
   claimed: Claimed,
-  parts: Pick<RunningStore, "engine" | "recovery" | "identity" | "hadData" | "revocations">,
+  parts: Pick<RunningStore, "engine" | "recovery" | "identity" | "revocations">,
   closers: Closers,
 ) {
   const why = "is in recovery mode until `rheactl recover` finishes; run it again if it was interrupted";

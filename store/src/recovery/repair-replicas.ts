@@ -1,6 +1,6 @@
 /** Changes replicas in recovery mode. Every change is repeatable, and durable when it resolves. */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { CommandKind, RAISE_LEVEL, Raise, toBytes, type RepairReplicasRequest } from "@rhea/proto";
+import { CommandKind, Raise, toBytes, type RepairReplicasRequest } from "@rhea/proto";
 import { execute } from "../region/region-handle.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorFromProto, type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
@@ -11,7 +11,6 @@ import type { Region } from "../region/region.js";
 const VERSION_MARGIN = 1_000;
 
 export async function repairReplicas(engine: StoreEngineCore, request: RepairReplicasRequest): Promise<void> {
-  await engine.raiseFeatureLevel(RAISE_LEVEL);
   const { destroyer } = engine.recoveryParts();
   // A merge may have absorbed a replica. The caller sees that in its next survey.
   const change = async (regionId: number, run: (region: Region) => Promise<void>): Promise<void> => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { Command, CommandKind, FEATURE_LEVEL, LIMITS, ReadKind, type CommandInit } from "@rhea/proto";
+import { Command, toBytes, CommandKind, FEATURE_LEVEL, LIMITS, ReadKind, type CommandInit } from "@rhea/proto";
+import { encodeEntry } from "../format/entry.js";
 import { sessionKey } from "../format/keys.js";
 import {
   bytes,
@@ -42,13 +43,6 @@ describe("what a region remembers of its clients", () => {
     assert.equal(restarted.engine.sessionBytes, 0);
     await refused(execute(restarted, command), "SESSION_EXPIRED");
     assert.equal(await get(restarted, "k"), "later");
-  });
-
-  it("stays while stores of the level before may hold the region", async () => {
-    const subject = await openAtLevel(2);
-    await execute(subject, exchange(subject, 1));
-    await subject.env.time.advance(1_000_000);
-    assert.equal(subject.internal.sessions.size, 1);
   });
 
   it("has large results for 20 s and up to 32 MiB; without its result a repetition is still not applied @slow", async () => {
@@ -128,23 +122,34 @@ describe("what a region remembers of its clients", () => {
 });
 
 describe("one entry", () => {
-  for (const [level, outcome] of [
-    [2, "ok ok ok ok"],
-    [3, "ok PROPOSAL_DROPPED PROPOSAL_DROPPED ok"],
-  ] as const) {
-    it(`of level ${level} with three looks at a large value and a put ends as ${outcome}`, async () => {
-      const subject = await openAtLevel(level);
+  it("refuses the commands that read beyond its limit, and takes a later put", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    await put(subject, "k", "x".repeat(3 << 20));
+    const { CMD_PUT_IF_ABSENT: look, CMD_PUT } = CommandKind;
+    const calls = [look, look, look, CMD_PUT].map((kind) =>
+      subject.region.execute({ kind, key: bytes("k"), value: bytes("") }).then(
+        () => "ok",
+        (error: unknown) => RheaError.from(error).code,
+      ),
+    );
+    assert.equal((await settled(subject.env, Promise.all(calls))).join(" "), "ok PROPOSAL_DROPPED PROPOSAL_DROPPED ok");
+  });
+
+  for (const [featureLevel, isWritten] of [
+    [2, true],
+    [3, false],
+  ] as const)
+    it(`of stored level ${featureLevel} has ${isWritten ? "no" : "a"} limit on what it reads`, async () => {
+      const subject = await openAtLevel(FEATURE_LEVEL);
       await put(subject, "k", "x".repeat(3 << 20));
-      const { CMD_PUT_IF_ABSENT: look, CMD_PUT } = CommandKind;
-      const calls = [look, look, look, CMD_PUT].map((kind) =>
-        subject.region.execute({ kind, key: bytes("k"), value: bytes("") }).then(
-          () => "ok",
-          (error: unknown) => RheaError.from(error).code,
-        ),
+      const commands = ["k", "z"].map((key) =>
+        toBytes(Command, { kind: CommandKind.CMD_PUT_IF_ABSENT, key: bytes(key), value: bytes("") }),
       );
-      assert.equal((await settled(subject.env, Promise.all(calls))).join(" "), outcome);
+      const data = encodeEntry({ timestamp: 1, ...subject.region.descriptor.epoch, featureLevel, commands });
+      subject.internal.requireNode().apply({ data });
+      await subject.env.time.advance(100);
+      assert.equal(subject.internal.context.overlay.get("dz") !== undefined, isWritten);
     });
-  }
 
   it("takes any number of compares with one large value", async () => {
     const subject = await openAtLevel(FEATURE_LEVEL);

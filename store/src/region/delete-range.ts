@@ -1,13 +1,13 @@
 /**
  * Applies a range deletion (docs/internals/range-deletion.md). A small range is an ordinary write, and a large one is
- * hidden by a tombstone. Rows are deleted in batches only to give watchers their events, or below feature level 10.
+ * hidden by a tombstone. Rows are deleted in batches only to give watchers their events.
  *
  * Replicas may choose different methods, because all leave the same visible rows and raise the revision once. A large
  * deletion changes the engine before the applied index moves. After a crash in between, the replica serves no reads
  * until it has applied the entry again.
  */
 import { toLatin1 } from "@rhea/common";
-import { RANGE_TOMBSTONES_LEVEL, type Command, type Extent } from "@rhea/proto";
+import { type Command, type Extent } from "@rhea/proto";
 import { createYielder } from "../base/time-slices.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
@@ -32,7 +32,7 @@ export async function deleteRange(
   user: number,
   onSlowWork: (ms: number) => void,
 ): Promise<StateChange> {
-  const { env, overlay, limits, featureLevel, rangeDeletions, tombstones } = region.context;
+  const { env, overlay, limits, rangeDeletions, tombstones } = region.context;
   const userKeys = { start: toLatin1(key), end: toLatin1(endKey) };
   const range = namespaceRange(DATA, userKeys.start, userKeys.end);
   const scan = <T>(work: () => Promise<T>): Promise<T> =>
@@ -66,7 +66,7 @@ export async function deleteRange(
   const givesEvents = async (): Promise<boolean> =>
     !isFarAbove(region, range, watched) &&
     scan(() => isWithin(region, inSlices(overlay.iterate(range), SLICE_ROWS), watched));
-  const isRowByRow = featureLevel < RANGE_TOMBSTONES_LEVEL || (before !== undefined && (await givesEvents()));
+  const isRowByRow = before !== undefined && (await givesEvents());
   await region.runExclusive(async () => {
     if (region.state === "destroyed") return;
     const sampled = region.context.sample.keysIn([range]);

@@ -5,7 +5,7 @@
  * Call `readAhead` first, `admits` before each command, and `forget` for each key that a command writes, so that later
  * commands see the write. The limits decide which commands take effect, so changing them needs a feature level.
  */
-import { BOUNDED_READS_LEVEL, TRANSACTION_LIMITS, type Command } from "@rhea/proto";
+import { rulesAt, TRANSACTION_LIMITS, type Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { eachInSlices } from "../base/time-slices.js";
 import { decodeEnvelope, expiryOf, revisionOf } from "../format/value-envelope.js";
@@ -39,7 +39,7 @@ export class EntryView {
   constructor(state: Pick<KvEngine, "get">, featureLevel: number, timestamp: number) {
     this.#timestamp = timestamp;
     this.#state = state;
-    this.#maxBytes = featureLevel < BOUNDED_READS_LEVEL ? Infinity : MAX_BYTES;
+    this.#maxBytes = rulesAt(featureLevel).boundsReads ? MAX_BYTES : Infinity;
   }
 
   /**

@@ -1,6 +1,6 @@
 /** Serves the reads of one lock on the leader: returns its owner, or long-polls until it is free or changes hands. */
-import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { LOCK_INSPECTION_LEVEL, needsLevel, type Read, type ReadResultInit } from "@rhea/proto";
+import { prefixedLatin1 } from "@rhea/common";
+import { type Read, type ReadResultInit } from "@rhea/proto";
 import type { ExpiryFilter } from "./expiry/expiry-filter.js";
 import { LOCKS } from "../format/keys.js";
 import { decodeLock, ownerOf } from "../format/lock-record.js";
@@ -45,7 +45,6 @@ export function watchLock(
   { id, sink, read: { key, lockWait } }: PendingRead,
   expiryFilter: ExpiryFilter,
 ): ReadResultInit | undefined {
-  requireLockInspection(region);
   const result = readLock(region, { key, lockWait: null }, id, sink, expiryFilter);
   const fencingToken = result?.lockOwner?.fencingToken ?? 0;
   if (lockWait?.fencingToken !== fencingToken || expiryFilter.isBehind) return result;
@@ -53,13 +52,4 @@ export function watchLock(
   const waitMs = Math.min(lockWait.waitMs, result?.lockOwner?.remainingMs ?? Infinity);
   region.lockWaits.watchers.add(prefixedLatin1(LOCKS, key), { fencingToken, waitMs }, id, sink);
   return undefined;
-}
-
-/** Throws VERSION_UNSUPPORTED during an upgrade, so that a call does not work with only some leaders. */
-export function requireLockInspection({ context: { featureLevel } }: RegionView): void {
-  if (featureLevel < LOCK_INSPECTION_LEVEL)
-    throw new RheaError(
-      "VERSION_UNSUPPORTED",
-      needsLevel("watching or listing locks", LOCK_INSPECTION_LEVEL, featureLevel),
-    );
 }

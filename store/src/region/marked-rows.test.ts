@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { fromLatin1 } from "@rhea/common";
-import { CommandKind } from "@rhea/proto";
+import { ReadKind, FEATURE_LEVEL, CommandKind } from "@rhea/proto";
 import type { FakeKv } from "../testing/fake-kv.js";
 import { openAtLevel, put, sendSnapshot, settled } from "../testing/test-engine.js";
 
@@ -29,12 +29,14 @@ function watchSteps(kv: FakeKv): { changes: number; readonly unmarked: string[] 
 
 describe("rows that come or go many at a time", () => {
   it("do so in batches that are missed when the engine loses one", async () => {
-    const [source, subject] = [await openAtLevel(2), await openAtLevel(2)];
+    const [source, subject] = [await openAtLevel(FEATURE_LEVEL), await openAtLevel(FEATURE_LEVEL)];
     await put(source, "new", "1");
     const land = await sendSnapshot(source.internal, subject);
     for (const key of ["a", "b"]) await put(subject, key, "1");
     const { env, region, internal, kv } = subject;
     await env.time.settle();
+    // Rows are deleted one by one only for a watcher.
+    await settled(env, region.read({ kind: ReadKind.READ_CHANGES, changes: {} }));
     const seen = watchSteps(kv);
     const range = { key: fromLatin1("a"), endKey: fromLatin1("b") };
     await settled(env, region.execute({ kind: CommandKind.CMD_DELETE_RANGE, ...range }));

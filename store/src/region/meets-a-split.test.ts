@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { Command, CommandKind, type CommandInit } from "@rhea/proto";
+import { FEATURE_LEVEL, MIN_LEVEL, Command, CommandKind, type CommandInit } from "@rhea/proto";
 import { encodeEntry } from "../format/entry.js";
 import type { RegionHandle } from "../base/api.js";
 import { REGION, openAtLevel as open, settled } from "../testing/test-engine.js";
@@ -37,7 +37,7 @@ async function meet<T>(env: VirtualEnv, early: () => Promise<void>, late: () => 
   return settled(env, answer);
 }
 
-for (const featureLevel of [1, 2]) {
+for (const featureLevel of [MIN_LEVEL, FEATURE_LEVEL]) {
   describe(`a command that meets a split (feature level ${featureLevel})`, () => {
     const split = (region: RegionHandle) => region.split(fromLatin1("m"), CHILD, [21]);
 
@@ -106,7 +106,7 @@ describe("an entry with a key that its region does not own", () => {
    * values there are.
    */
   async function apply(entryLevel: number, knownLevel: number, commands: readonly CommandInit[]): Promise<string[]> {
-    const { env, kv, engine, region, internal } = await open(knownLevel);
+    const { env, kv, engine, region, internal } = await open(knownLevel, { limits: { rangeRows: 10 } });
     for (const key of ["a", "x"]) await settled(env, region.execute({ ...put(key), clientId: undefined }));
     await settled(env, region.split(fromLatin1("m"), CHILD, [21]));
     const { epoch } = region.descriptor;
@@ -124,7 +124,7 @@ describe("an entry with a key that its region does not own", () => {
   const clear = { kind: CommandKind.CMD_DELETE_RANGE, key: fromLatin1("a"), endKey: fromLatin1("z") };
 
   it("is refused from level 2 on, and checked as before below it, whatever the replica itself knows", async () => {
-    for (const known of [1, 2]) {
+    for (const known of [MIN_LEVEL, FEATURE_LEVEL]) {
       assert.deepEqual(await apply(1, known, [put("y")]), ["a", "x", "y"]);
       assert.deepEqual(await apply(2, known, [put("y")]), ["a", "x"]);
       assert.deepEqual(await apply(1, known, [list]), ["a", "b", "x", "y"]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { ClientHello, Command, CommandKind, RAISE_LEVEL, Raise, toBytes, type RaiseInit } from "@rhea/proto";
+import { FEATURE_LEVEL, ClientHello, Command, CommandKind, Raise, toBytes, type RaiseInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import { admitCommand, isRestoreClient } from "../service/admit.js";
 import { permissionsOf } from "../service/grants.js";
@@ -25,7 +25,7 @@ const take = async (subject: Subject, name: string) =>
 
 describe("raising a region's counters", () => {
   it("adds margins once and lowers nothing, also after a restart", async () => {
-    const before = await openAtLevel(RAISE_LEVEL);
+    const before = await openAtLevel(FEATURE_LEVEL);
     await take(before, "used");
     const request = { revision: 2 ** 51, sequenceMargin: 100 };
     await raise(before, request);
@@ -37,7 +37,7 @@ describe("raising a region's counters", () => {
   });
 
   it("carries the sequence floor in snapshots", async () => {
-    const [ahead, behind] = [await openAtLevel(RAISE_LEVEL), await openAtLevel(RAISE_LEVEL)];
+    const [ahead, behind] = [await openAtLevel(FEATURE_LEVEL), await openAtLevel(FEATURE_LEVEL)];
     await raise(ahead, { sequenceFloor: 70 });
     const land = await settled(ahead.env, sendSnapshot(ahead.internal, behind));
     await settled(behind.env, land(behind.internal));
@@ -46,7 +46,7 @@ describe("raising a region's counters", () => {
 
   it("includes the sequence floor in the replica's digest", async () => {
     const digestAt = async (sequenceFloor: number) => {
-      const subject = await openAtLevel(RAISE_LEVEL);
+      const subject = await openAtLevel(FEATURE_LEVEL);
       await raise(subject, { sequenceFloor });
       await settled(subject.env, subject.internal.context.overlay.flush());
       const state = await pinState(subject.internal);
@@ -61,12 +61,8 @@ describe("raising a region's counters", () => {
     assert.notEqual(await digestAt(1), await digestAt(2));
   });
 
-  it("is refused below its feature level", async () => {
-    await refused(raise(await openAtLevel(RAISE_LEVEL - 1), { revision: 9 }), "VERSION_UNSUPPORTED");
-  });
-
   it("refuses malformed and excessive numbers before the log", async () => {
-    const subject = await openAtLevel(RAISE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     const { appliedIndex } = subject.internal;
     for (const request of [{ revision: 2 ** 51 + 1 }, { sequenceMargin: 1 }])
       await refused(raise(subject, request), "INVALID_ARGUMENT");

@@ -25,7 +25,7 @@ describe("range deletions", () => {
         return { next, close: () => iterator.close() };
       },
     };
-    const { raft, engine, region } = await open({ kv, env });
+    const { raft, engine, region } = await open({ kv, env, limits: { rangeRows: 10 } });
     await settled(env, region.split(bytes("m"), CHILD, [21]));
     raft.setLeader(CHILD, true);
     const child = engine.region(CHILD) ?? assert.fail("no child");

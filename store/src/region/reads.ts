@@ -3,7 +3,7 @@
  * state is read.
  */
 import { RheaError, prefixedLatin1, toLatin1 } from "@rhea/common";
-import { ReadKind, SNAPSHOTS_LEVEL, isPackOfGets, type ReadResultInit } from "@rhea/proto";
+import { ReadKind, isPackOfGets, type ReadResultInit } from "@rhea/proto";
 import { readFence, readStoredRows } from "./standby/reads.js";
 import { readChanges } from "./watch/watch-read.js";
 import { ExpiryFilter } from "./expiry/expiry-filter.js";
@@ -14,7 +14,7 @@ import { readWithStamp } from "./snapshot-reads/stamped-read.js";
 import { decodeSequence } from "./commands/decision.js";
 import { epochError, fencedError, frozenError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
-import { readLock, requireLockInspection, watchLock } from "./lock-read.js";
+import { readLock, watchLock } from "./lock-read.js";
 import { unpackGets } from "./packs.js";
 import { readPack } from "./read-pack.js";
 import { prefetchForRead } from "./prefetch.js";
@@ -261,8 +261,7 @@ function executeRead(
   if (read.kind === ReadKind.READ_ROWS) return readStoredRows(region, read);
   if (region.isFenced) throw fencedError();
   if (!region.intents.isEmpty && waitsForIntents(region, pending)) return undefined;
-  if (read.snapshot !== null && region.context.featureLevel >= SNAPSHOTS_LEVEL)
-    return readWithStamp(region, pending, read.snapshot, expiryFilter);
+  if (read.snapshot !== null) return readWithStamp(region, pending, read.snapshot, expiryFilter);
   switch (read.kind) {
     case ReadKind.READ_GET: {
       const value = readValue(region, DATA, read.key, expiryFilter);
@@ -286,7 +285,6 @@ function executeRead(
     case ReadKind.READ_WATCH_LOCK:
       return watchLock(region, pending, expiryFilter);
     case ReadKind.READ_SCAN_LOCKS:
-      requireLockInspection(region);
       return scan(region, read, sink, expiryFilter);
     case ReadKind.READ_MULTI_GET:
       return multiGet(region, read, sink, expiryFilter);

@@ -3,7 +3,7 @@
  * queues, and persists its metadata atomically with its writes.
  */
 import { InvariantError, type RheaError, type KeyRange } from "@rhea/common";
-import { CommandKind, FenceMode, SIZE_SAMPLE_LEVEL, type Command } from "@rhea/proto";
+import { CommandKind, FenceMode, type Command } from "@rhea/proto";
 import type { CommittedEntry, ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import { ChangedKeys } from "../key-tracking/changed-keys.js";
 import type { TrackingBudget } from "../key-tracking/tracking-budget.js";
@@ -398,7 +398,7 @@ export class Region implements RegionView, OverlayParticipant {
       timestamp: this.time.timestamp,
       approximateSize: this.size.bytes,
       approximateKeys: this.size.keys,
-      sizeState: this.context.featureLevel < SIZE_SAMPLE_LEVEL ? undefined : this.size.storedState,
+      sizeState: this.size.storedState,
       earliestExpiry: this.expiries.earliest,
       ...(this.sequenceFloor > 0 && { sequenceFloor: this.sequenceFloor }),
     };

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { fromLatin1 } from "@rhea/common";
-import { CommandKind, ReadKind } from "@rhea/proto";
+import { FEATURE_LEVEL, CommandKind, ReadKind } from "@rhea/proto";
 import type { RegionHandle } from "../base/api.js";
 import { leave, open, openAtLevel, put, refused, REGION, sendSnapshot, settled, tell } from "../testing/test-engine.js";
 import { saveSnapshot } from "./snapshot-save.js";
 
 describe("a snapshot that takes its time", () => {
   it("is saved of no moment at which work on the engine itself is half done", async () => {
-    const { env, kv, region, internal } = await openAtLevel(2);
+    const { env, kv, region, internal } = await openAtLevel(FEATURE_LEVEL);
     const key = fromLatin1("a");
     await settled(env, region.execute({ kind: CommandKind.CMD_PUT, key, value: fromLatin1("1") }));
     const moments: boolean[] = [];
@@ -41,7 +41,7 @@ describe("a snapshot that takes its time", () => {
     await subject.env.time.settle();
     subject.kv.lose("da1");
     const { region, internal } = await open(subject);
-    const target = await openAtLevel(2);
+    const target = await openAtLevel(FEATURE_LEVEL);
     const land = await sendSnapshot(internal, target);
     for (const key of ["a3", "a4"]) await put(target, key, "1"); // its log is as long
     await land(target.internal);
@@ -61,7 +61,7 @@ describe("a snapshot that takes its time", () => {
 
   it("is neither saved nor put in place where it would fill up the disk, which would end the whole store", async () => {
     const value = Buffer.alloc(100_000, 7);
-    const [source, subject] = [await openAtLevel(2), await openAtLevel(2)];
+    const [source, subject] = [await openAtLevel(FEATURE_LEVEL), await openAtLevel(FEATURE_LEVEL)];
     for (const { env, region } of [source, subject]) {
       await settled(env, region.execute({ kind: CommandKind.CMD_PUT, key: fromLatin1("a"), value }));
     }
@@ -74,7 +74,7 @@ describe("a snapshot that takes its time", () => {
   });
 
   it("claims no range that another region took while its files were read", async () => {
-    const [source, subject] = [await openAtLevel(2), await openAtLevel(2)];
+    const [source, subject] = [await openAtLevel(FEATURE_LEVEL), await openAtLevel(FEATURE_LEVEL)];
     const land = await sendSnapshot(source.internal, subject);
     await leave(subject);
     tell(subject, REGION, 13, "m", "n");

@@ -25,8 +25,8 @@ function show({ error, unpacked, commandResult, read }: KvResultInit): string {
 }
 
 /** Its user may read and write the keys that begin with "x". */
-async function serve(level = FEATURE_LEVEL) {
-  const subject = await openAtLevel(level);
+async function serve() {
+  const subject = await openAtLevel(FEATURE_LEVEL);
   const { env, engine, region } = subject;
   const permissions = permissionsOf([{ prefix: "x", access: "write" }]);
   const options = { env, clusterId: 1, storeId: 1, permissionsOf: () => permissions } as unknown as StoreEngineOptions;
@@ -80,11 +80,6 @@ describe("a pack", () => {
     const { ask } = await serve();
     assert.deepEqual(await ask(puts(["", "a"])), ["unpacked", "KEY_TOO_LARGE", "revision 1"]);
     assert.deepEqual(await ask(gets(["", "a"])), ["unpacked", "KEY_TOO_LARGE", "1 bytes"]);
-  });
-
-  it("does not enter the log below its feature level", async () => {
-    const { ask } = await serve(11);
-    assert.deepEqual(await ask(puts(["a", "b"])), ["unpacked", "revision 1", "revision 2"]);
   });
 
   it("is refused whole if it is malformed", async () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CommandKind, ReadKind, type ReadInit } from "@rhea/proto";
+import { FEATURE_LEVEL, CommandKind, ReadKind, type ReadInit } from "@rhea/proto";
 import { REGION, bytes, execute, openAtLevel, settled } from "../testing/test-engine.js";
 import { serveUsers } from "../testing/test-users.js";
 
@@ -13,7 +13,7 @@ const waits = (count: number) => Array.from({ length: count }, () => wait());
 
 /** A store on which lock "x" is held for 3 s. Its users may write the keys that begin with "x". */
 async function openStore() {
-  const subject = await openAtLevel(4);
+  const subject = await openAtLevel(FEATURE_LEVEL);
   const { ask } = serveUsers(subject, ({ read }) => (read?.exists ? "held" : "free"));
   const command = (kind: CommandKind, claim = 1) =>
     execute(subject, { kind, key, lock: { acquirer: Buffer.alloc(16), claim, leaseMs: 3_000 } });

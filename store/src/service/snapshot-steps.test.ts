@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { CommandKind, ReadCut, ReadKind, SnapshotStep, toBytes, type ReadCutPartInit } from "@rhea/proto";
+import {
+  FEATURE_LEVEL,
+  CommandKind,
+  ReadCut,
+  ReadKind,
+  SnapshotStep,
+  toBytes,
+  type ReadCutPartInit,
+} from "@rhea/proto";
 import { REGION, bytes, execute, openAtLevel } from "../testing/test-engine.js";
 import { serveUsers } from "../testing/test-users.js";
 
@@ -7,7 +15,7 @@ const { READ_SCAN, READ_SNAPSHOT } = ReadKind;
 const range = (start: string, end: string) => ({ key: bytes(start), endKey: bytes(end) });
 
 async function openStore() {
-  const subject = await openAtLevel(9);
+  const subject = await openAtLevel(FEATURE_LEVEL);
   await execute(subject, { kind: CommandKind.CMD_PUT, key: bytes("x1"), value: bytes("old") });
   const users = serveUsers(subject, ({ read }) => String(read?.stamps?.[0]?.pinId ?? read?.entries?.[0]?.value));
   const ask = async (read: object, name?: string) => (await users.ask([read], name)).heard[0]?.slice(2);

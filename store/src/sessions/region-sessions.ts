@@ -9,7 +9,7 @@
  * Commands with an idempotency key go to `idempotency-keys.ts`, whose records are stored with those of the tables.
  */
 import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
-import { CommandKind, highestKeyOf, TRANSACTIONS_LEVEL, type Command } from "@rhea/proto";
+import { rulesAt, CommandKind, highestKeyOf, type Command } from "@rhea/proto";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { IdempotencyKeys } from "./idempotency-keys.js";
 import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
@@ -145,7 +145,7 @@ export class RegionSessions {
     if (command.idempotency !== null)
       return (this.#keys ??= new IdempotencyKeys()).record(command, result, origin, timestamp);
     if (this.#plain !== undefined) return this.#plain.record(command, result, origin, timestamp);
-    const cached = this.#partsOf(command, origin.featureLevel >= TRANSACTIONS_LEVEL).map(({ table, isMerged }) => {
+    const cached = this.#partsOf(command, rulesAt(origin.featureLevel).recordsAllParts).map(({ table, isMerged }) => {
       const stored = isMerged && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
       return table.record(command, stored, origin, timestamp);
     });

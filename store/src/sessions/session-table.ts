@@ -16,7 +16,7 @@
  *     a retry of seq 2                             expired       none; the outcome is reported as unknown
  */
 import { toLatin1 } from "@rhea/common";
-import { SESSION_EXPIRY_LEVEL, SMALL_RESULTS_LEVEL } from "@rhea/proto";
+import { rulesAt } from "@rhea/proto";
 import { RESULT_HEAD_BYTES, emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 
 /** Size limits for one cached result and for one session. Results without a value are always cached. */
@@ -178,9 +178,8 @@ export class SessionTable {
    * kept too. `timestamp`: region time at its entry.
    */
   record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, timestamp: number): boolean {
-    const isBounded =
-      (featureLevel >= SESSION_EXPIRY_LEVEL ? this.#watermarkRecord(0, timestamp) : this.#watermarks.get(0)) !==
-      undefined;
+    const { boundsSessions, keepsSmallResults } = rulesAt(featureLevel);
+    const isBounded = (boundsSessions ? this.#watermarkRecord(0, timestamp) : this.#watermarks.get(0)) !== undefined;
     const clientId = idOf(command.clientId);
     const session =
       this.#sessions.get(clientId) ??
@@ -201,7 +200,7 @@ export class SessionTable {
     const earned = Math.max(0, credit) + (isCached ? CREDIT_TIMES * result.length : 0);
     session.credit = Math.min(earned, CREDIT_TIMES * storedBytes(session));
     if (session.resultBytes > OLD_CLIENT_BYTES)
-      dropOldestResults(session, featureLevel < SMALL_RESULTS_LEVEL ? 0 : OLD_SMALL_RESULT_BYTES);
+      dropOldestResults(session, keepsSmallResults ? OLD_SMALL_RESULT_BYTES : 0);
     this.#count(session, weightOf(session) - before);
     if (!wasDirty) this.#dirty.add(clientId);
     if (!isBounded) return isCached;

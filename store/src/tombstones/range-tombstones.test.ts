@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CommandKind, RANGE_TOMBSTONES_LEVEL, ReadKind } from "@rhea/proto";
+import { FEATURE_LEVEL, CommandKind, ReadKind } from "@rhea/proto";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
 import {
   bytes,
@@ -21,7 +21,7 @@ const DELETION = { kind: CommandKind.CMD_DELETE_RANGE, key: bytes("k"), endKey: 
 const keyAt = (index: number): string => `k${10_000 + index}`;
 
 /** A store with the keys a and z, and `rows` keys between them. `work` counts what its engine does. */
-async function filled(rows: number, { level = RANGE_TOMBSTONES_LEVEL, valueBytes = 1 } = {}) {
+async function filled(rows: number, { valueBytes = 1 } = {}) {
   const plain = createFakeKv();
   const work = { scanned: 0 };
   const kv: FakeKv = {
@@ -36,7 +36,7 @@ async function filled(rows: number, { level = RANGE_TOMBSTONES_LEVEL, valueBytes
       return { ...iterator, next };
     },
   };
-  const subject = await openAtLevel(level, { kv, limits });
+  const subject = await openAtLevel(FEATURE_LEVEL, { kv, limits });
   const keys = ["a", "z", ...Array.from({ length: rows }, (_, i) => keyAt(i))];
   while (keys.length > 0) {
     const entries = keys.splice(0, 100).map((key) => ({ key: bytes(key), value: Buffer.alloc(valueBytes, "v") }));
@@ -117,12 +117,6 @@ describe("a large range deletion", () => {
     freeBytes = 100 << 20;
     await purged(subject);
     assert.equal(await storedRows(subject), 2);
-  });
-
-  it("writes no tombstone while an older build may return", async () => {
-    const subject = await filled(20, { level: RANGE_TOMBSTONES_LEVEL - 1 });
-    await execute(subject, DELETION);
-    assert.deepEqual([subject.engine.rangeTombstones, await storedRows(subject)], [0, 2]);
   });
 
   it("leaves no rows in a raft snapshot", async () => {

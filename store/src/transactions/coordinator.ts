@@ -4,19 +4,9 @@
  * It stores nothing before the commit.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, toLatin1 } from "@rhea/common";
-import {
-  Command,
-  CommandKind,
-  CommandResult,
-  TxnFailure,
-  TxnResult,
-  TxnStepKind,
-  VERSIONS_LEVEL,
-  toBytes,
-} from "@rhea/proto";
+import { Command, CommandKind, CommandResult, TxnFailure, TxnResult, TxnStepKind, toBytes } from "@rhea/proto";
 import type { KeyValue, TxnRecord, TxnStepInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
-import type { ActiveFeatureLevel } from "../base/feature-level.js";
 import type { RangeIndex } from "../base/range-index.js";
 import type { Epoch } from "../format/descriptor.js";
 import { keyOutOfRange, owns } from "../region/commands/command-range.js";
@@ -61,12 +51,12 @@ export class TransactionCoordinator {
   readonly #window: AttemptWindow;
   #started = 0;
 
-  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, level: ActiveFeatureLevel) {
+  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>) {
     this.#idPrefix = `${options.storeId}.${options.incarnation}`;
     this.#clusterId = options.clusterId;
     this.#queue = new AttemptQueue(options.env.scheduler);
     this.#window = new AttemptWindow(options.env);
-    this.router = new StepRouter(options, ranges, this.#undecided, level);
+    this.router = new StepRouter(options, ranges, this.#undecided);
     this.resolver = new IntentResolver(options.env, this.router);
   }
 
@@ -123,7 +113,7 @@ export class TransactionCoordinator {
     // A former standby may still hold intents of another cluster's attempts.
     const id = `${this.#idPrefix}.${term}.${++this.#started}${fence === undefined ? "" : `.${this.#clusterId}`}`;
     const attempt = { id, primaryKey: recordKeyOf(pending.command, id, { start, end }), urgent: queued.mustWait };
-    const sharesReads = listsItsWrites(pending.command) && region.context.featureLevel >= VERSIONS_LEVEL;
+    const sharesReads = listsItsWrites(pending.command);
     const startKey = fromLatin1(start);
     const remote = failedEntry === undefined ? remoteOperations(pending.command, startKey) : [];
     const [preparation, held] = [new Preparation(remote), holdResponse(region, pending, remote)];

@@ -3,15 +3,7 @@
  * another region gets its revision only then.
  */
 import { EMPTY_BYTES, toLatin1 } from "@rhea/common";
-import {
-  Command,
-  CommandKind,
-  CommandResult,
-  RANGE_CHECKS_LEVEL,
-  TxnResult,
-  toBytes,
-  type KeyValue,
-} from "@rhea/proto";
+import { Command, CommandKind, CommandResult, TxnResult, toBytes, type KeyValue } from "@rhea/proto";
 import type { Region } from "../region/region.js";
 import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
 import { isPut } from "../region/transactions/operations.js";
@@ -30,8 +22,7 @@ export function holdResponse(
   remote: readonly KeyValue[],
 ): HeldResponse | undefined {
   const { id, command, sink } = pending;
-  if (!command.withRevisions || region.context.featureLevel < RANGE_CHECKS_LEVEL || !remote.some(isPut))
-    return undefined;
+  if (!command.withRevisions || !remote.some(isPut)) return undefined;
   let response: Uint8Array | undefined;
   const holding: ReplySink = {
     read: () => undefined,

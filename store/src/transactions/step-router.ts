@@ -18,18 +18,9 @@ import {
   type RpcServer,
   type KeyRange,
 } from "@rhea/common";
-import {
-  Command,
-  CommandKind,
-  CommandResult,
-  STEP_BATCHES_LEVEL,
-  TransactionMethods,
-  TxnStepKind,
-  toBytes,
-} from "@rhea/proto";
+import { Command, CommandKind, CommandResult, TransactionMethods, TxnStepKind, toBytes } from "@rhea/proto";
 import type { KeyValueInit, TxnStepInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
-import type { ActiveFeatureLevel } from "../base/feature-level.js";
 import type { RangeIndex } from "../base/range-index.js";
 import { descriptorToProto } from "../format/descriptor.js";
 import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
@@ -61,7 +52,6 @@ export class StepRouter {
   readonly #ranges: RangeIndex<Region>;
   readonly #undecided: ReadonlySet<string>;
   readonly #calls: StoreCalls;
-  readonly #level: ActiveFeatureLevel;
   readonly #streams = new Map<number, StepStream>();
   /** The running searches for a leader, by the start of the region as far as it is known. */
   readonly #searches = new Map<string, Promise<Route>>();
@@ -71,13 +61,7 @@ export class StepRouter {
   #isClosed = false;
 
   /** `undecided`: the attempts that this store coordinates and may still commit. */
-  constructor(
-    options: StoreEngineOptions,
-    ranges: RangeIndex<Region>,
-    undecided: ReadonlySet<string>,
-    level: ActiveFeatureLevel,
-  ) {
-    this.#level = level;
+  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, undecided: ReadonlySet<string>) {
     this.#options = options;
     this.#ranges = ranges;
     this.#undecided = undecided;
@@ -190,7 +174,7 @@ export class StepRouter {
     const { clusterId, storeId: ownId } = this.#options;
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", `store ${ownId} is shutting down`);
     if (storeId === ownId) return CommandResult.decode(await this.#propose(command));
-    if (this.#level.level >= STEP_BATCHES_LEVEL && command.length <= BATCH_BYTES)
+    if (command.length <= BATCH_BYTES)
       return CommandResult.decode(await this.#streamTo(storeId).send(command, timeoutMs));
     const result = await this.#calls.tryCall(storeId, (channel) =>
       channel.unary(TransactionMethods.Step, { clusterId, command }, { timeoutMs }),

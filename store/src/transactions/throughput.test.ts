@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { STEP_BATCHES_LEVEL, TransactionMethods, TxnStepKind } from "@rhea/proto";
+import { TransactionMethods, TxnStepKind } from "@rhea/proto";
 import { INTENTS } from "../format/keys.js";
 import { TransactionLoad } from "../testing/transaction-load.js";
 import type { VirtualStores } from "../testing/virtual-stores.js";
@@ -66,17 +66,6 @@ describe("the work of independent transactions", function () {
   it("gives a large step a call of its own", async () => {
     assert.equal(await stores.time.finish(load.write(["a", "z"], "v".repeat(BATCH_BYTES))), undefined);
     assert.deepEqual([sent(TxnStepKind.TXN_PREPARE), calls(TransactionMethods.Step)], [0, 1]);
-  });
-
-  it("sends no batch before all stores can take one", async () => {
-    const older = new TransactionLoad();
-    older.stores.featureLevel = STEP_BATCHES_LEVEL - 1;
-    const { time } = (await older.begin()).stores;
-    assert.deepEqual(await time.finish(older.burst(2)), []);
-    assert.equal(older.batches.length, 0);
-    await time.finish(older.stores.engine(3).raiseFeatureLevel(STEP_BATCHES_LEVEL));
-    assert.deepEqual(await time.finish(older.burst(2)), []);
-    assert.notEqual(older.batches.length, 0);
   });
 
   it("replaces a silent stream, with one search for the leader", async () => {

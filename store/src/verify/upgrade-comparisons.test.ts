@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
-import { REPAIRED_ENGINE_LEVEL } from "@rhea/proto";
 import { VirtualTime } from "@rhea/testkit";
 import type { Comparison } from "./compare-region.js";
 import { UpgradeComparisons, requireUpgradeComparisons } from "./upgrade-comparisons.js";
@@ -22,12 +21,11 @@ describe("comparing replicas after an upgrade", () => {
       put: (key: string, value: Buffer | undefined) => void rows.set(key, value),
       scheduleFlush: () => undefined,
     };
-    const store = { level: REPAIRED_ENGINE_LEVEL, hasSilentReplica: false, compared: [] as number[], time, start };
+    const store = { hasSilentReplica: false, compared: [] as number[], time, start };
     function start(): UpgradeComparisons {
       const comparisons = new UpgradeComparisons({
         env: { clock: time.clock, scheduler: time.scheduler, logger: silentLogger },
         overlay,
-        featureLevel: () => store.level,
         regions: () => regions,
         isBusy: () => false,
         compare: async (id) => {
@@ -44,7 +42,7 @@ describe("comparing replicas after an upgrade", () => {
     return store;
   }
 
-  it("waits for the last store, and then compares each range that it leads or comes to lead, once", async () => {
+  it("compares each range that it leads or comes to lead, once", async () => {
     const regions = [
       region(1, "", "g"),
       region(2, "g", "m", false),
@@ -52,11 +50,7 @@ describe("comparing replicas after an upgrade", () => {
       region(4, "t", ""),
     ];
     const store = upgradedStore(regions);
-    store.level--;
     store.start();
-    await store.time.advance(90 * MINUTE_MS);
-    assert.deepEqual(store.compared, []);
-    store.level++;
     await store.time.advance(MINUTE_MS);
     assert.deepEqual(store.compared, [1, 4]);
     regions.splice(0, 2, region(1, "", "c"), region(5, "c", "g"), region(2, "g", "m"));

@@ -15,7 +15,6 @@ import {
   type KeyRange,
   type TimerHandle,
 } from "@rhea/common";
-import { REPAIRED_ENGINE_LEVEL } from "@rhea/proto";
 import { subtractRanges } from "../format/descriptor.js";
 import { UPGRADE_COMPARISONS_KEY } from "../format/keys.js";
 import { encodeJsonRecord } from "../format/region-record.js";
@@ -32,7 +31,6 @@ export interface HostedRegion {
 export interface UpgradeComparisonsOptions {
   readonly env: Pick<Environment, "clock" | "scheduler" | "logger">;
   readonly overlay: Pick<Overlay, "get" | "put" | "scheduleFlush">;
-  readonly featureLevel: () => number;
   readonly regions: () => Iterable<HostedRegion>;
   /** Whether comparisons should be postponed. */
   readonly isBusy: () => boolean;
@@ -80,8 +78,8 @@ export class UpgradeComparisons {
   }
 
   async #runPass(): Promise<void> {
-    const { overlay, featureLevel } = this.#options;
-    const isOver = featureLevel() >= REPAIRED_ENGINE_LEVEL && (await this.#compareDue());
+    const { overlay } = this.#options;
+    const isOver = await this.#compareDue();
     if (this.#isClosed) return;
     if (!isOver) {
       this.#schedulePass();

@@ -2,7 +2,6 @@
  * Merges a small region into a neighbour once both have been idle for `mergeAfterMs`. Unless the region is empty, the
  * result stays well below the split thresholds.
  */
-import { MERGE_LEVEL } from "@rhea/proto";
 import { sharedBoundary, describeRegion, isBusyStore, peerOnStore, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import { limitOf } from "../operation-limiter.js";
@@ -23,7 +22,7 @@ export const mergeChecker: Checker = (region, context) => {
   const { view, nowMs } = context;
   const { mergeMaxBytes, mergeMaxKeys, mergeAfterMs } = view.settings;
   // After a large delete every region is a candidate, so check the limit before planning.
-  if (context.countOf("merge") >= limitOf("merge", view.settings) || view.featureLevel < MERGE_LEVEL) return undefined;
+  if (context.countOf("merge") >= limitOf("merge", view.settings)) return undefined;
   const { approximateSize, approximateKeys } = region;
   if (approximateSize > mergeMaxBytes || approximateKeys > mergeMaxKeys || !isIdle(region, context)) return undefined;
   const targets = adjacentRegions(region, context).filter(

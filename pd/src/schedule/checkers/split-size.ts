@@ -3,7 +3,7 @@
  *
  * The region of a keyspace (a virtual etcd cluster) is never split, because a keyspace must be exactly one region.
  */
-import { SEVERAL_CHILDREN_LEVEL, childrenFor } from "@rhea/proto";
+import { childrenFor } from "@rhea/proto";
 import { describeRegion, isJoint, keyspaceOf } from "../../cluster/index.js";
 import { PRIORITY, splitStep } from "../../operations/index.js";
 import type { Checker } from "../context.js";
@@ -18,10 +18,7 @@ export const splitSizeChecker: Checker = (region, { view }) => {
     ? `${mebibytes(region.approximateSize)}, ${mebibytes(regionMaxBytes)} allowed`
     : `${region.approximateKeys} keys, ${regionMaxKeys} allowed`;
   const current = { bytes: region.approximateSize, keys: region.approximateKeys };
-  const children =
-    view.featureLevel < SEVERAL_CHILDREN_LEVEL
-      ? 1
-      : childrenFor(current, { bytes: regionMaxBytes, keys: regionMaxKeys });
+  const children = childrenFor(current, { bytes: regionMaxBytes, keys: regionMaxKeys });
   return {
     kind: "split",
     steps: [splitStep(Array<string>(children).fill(""))],

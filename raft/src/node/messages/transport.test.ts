@@ -1,6 +1,6 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { RheaError, type StreamListener } from "@rhea/common";
-import { RaftMethods, type HandshakeInit, type RaftBatchReply } from "@rhea/proto";
+import { MIN_LEVEL, RaftMethods, type HandshakeInit, type RaftBatchReply } from "@rhea/proto";
 import { follow, TestCluster, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: transport", () => {
@@ -38,6 +38,7 @@ describe("raft host: transport", () => {
     storeId: 9,
     incarnation: 5,
     bootNonce: Buffer.from("boot"),
+    featureLevel: MIN_LEVEL,
     toStoreId: 1,
   };
 
@@ -46,6 +47,13 @@ describe("raft host: transport", () => {
   });
 
   afterEach(() => cluster.assertNoFatal());
+
+  it("refuses a store below the lowest feature level, with the upgrade step", async () => {
+    await cluster.start(1);
+    const { error } = await ping({ ...good, featureLevel: MIN_LEVEL - 1 });
+    equal(error?.code, "VERSION_UNSUPPORTED");
+    match(error.message, /upgrade the whole cluster to 0\.4\.0 first/);
+  });
 
   it("refuses handshakes of other clusters, versions, addressees and older incarnations, with typed errors", async () => {
     await cluster.start(1);

@@ -5,6 +5,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { deferred, silentLogger, type Logger, type RheaError } from "@rhea/common";
 import { createRandom, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import type { ConfState } from "../../core/types.js";
 import { bootNonceAfter } from "../../identity/boots.js";
 import { claimIdentity, createIdentity, recordParticipation } from "../../identity/identity.js";
@@ -264,7 +265,7 @@ export class TestStore {
       storeId: this.storeId,
       incarnation: this.incarnation,
       bootNonce,
-      featureLevel: 1,
+      featureLevel: FEATURE_LEVEL,
       log,
       disk,
       snapshotDirectory: "snapshots",

@@ -1,6 +1,7 @@
 /** A proxy between the client and the cluster, which records requests and injects the faults that a test sets. */
 import { toLatin1, type ErrorCode, type RpcContext, type RpcStream } from "@rhea/common";
 import {
+  MIN_LEVEL,
   Command,
   KvMethods,
   PdMethods,
@@ -39,6 +40,9 @@ export type Delivery = "serve" | "drop" | "apply-and-drop" | ErrorInit;
 export function wireError(code: ErrorCode, more: ErrorInit = {}): ErrorInit {
   return { code, message: `scripted ${code}`, ...more };
 }
+
+/** What a store reports whose cluster is not upgraded yet. */
+const NO_PACKS = MIN_LEVEL - 1;
 
 export class FaultProxy {
   /** Messages with operations that came in. */
@@ -125,7 +129,7 @@ export class FaultProxy {
     store: RpcStream<KvResponses, KvRequestsInit>,
   ): void {
     const unanswered = new Set<number>();
-    const respond = (results: KvResultInit[], featureLevel = 0): void => {
+    const respond = (results: KvResultInit[], featureLevel = NO_PACKS): void => {
       if (results.length > 0) this.#time.plan(this.responseDelayMs, () => client.send({ results, featureLevel }));
     };
     const passes = (regionId: number, operation: KvOperation): boolean => {
@@ -167,7 +171,7 @@ export class FaultProxy {
           if (hello !== null) client.send({ hello });
           respond(
             results.filter(({ id }) => !unanswered.has(id)),
-            this.allowsPacks ? featureLevel : 0,
+            this.allowsPacks ? featureLevel : NO_PACKS,
           );
         };
         const distanceMs = this.distanceMs.get(storeId);

@@ -1,5 +1,5 @@
 /** Decodes a committed entry into its commands. */
-import { KEY_CHECK_LEVEL, decodeLoggedCommand, type Command, type ProcedureCode } from "@rhea/proto";
+import { rulesAt, decodeLoggedCommand, type Command, type ProcedureCode } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import type { Epoch } from "../../format/descriptor.js";
 import { decodeEntry } from "../../format/entry.js";
@@ -40,7 +40,7 @@ export function readEntry(region: Region, entry: CommittedEntry, proposed: Propo
     procedures,
     command,
     pending,
-    outOfRangeKey: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),
+    outOfRangeKey: rulesAt(featureLevel).checksKeys ? keyOutOfRange(command, descriptor) : undefined,
   });
   if (proposed !== undefined) {
     const { timestamp, epoch, pending } = proposed;

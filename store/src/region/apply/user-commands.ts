@@ -1,13 +1,6 @@
 /** Applies the commands that read and write keys, whose semantics are in `commands/`, and deduplicates them. */
 import { RheaError, yieldBeforeLongStep, toLatin1 } from "@rhea/common";
-import {
-  CommandKind,
-  SNAPSHOTS_LEVEL,
-  TTL_LEVEL,
-  isPackOfPuts,
-  type Command,
-  type CommandResultInit,
-} from "@rhea/proto";
+import { MIN_LEVEL, rulesAt, CommandKind, isPackOfPuts, type Command, type CommandResultInit } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied, encodeResult } from "../../format/command-result.js";
 import { encodeEnvelope } from "../../format/value-envelope.js";
@@ -108,7 +101,7 @@ function withView(
   const before = region.changes.beginEntry();
   const get = (key: string): Buffer | undefined =>
     region.intents.isAbsent(key) ? undefined : (before ?? overlay).get(key);
-  const view = new EntryView({ get }, first?.featureLevel ?? 1, region.time.timestamp);
+  const view = new EntryView({ get }, first?.featureLevel ?? MIN_LEVEL, region.time.timestamp);
   const onPause = (ms: number): void => first?.pending?.sink.onSlowWork?.(ms);
   const replaced = before?.replacedKeys(commands) ?? [];
   const readReplaced = (): Promise<void> | undefined => before?.readAhead(env, replaced, onPause);
@@ -196,8 +189,7 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
     ranges,
   });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
-  // Builds at earlier feature levels logged a TTL but ignored it.
-  return featureLevel < TTL_LEVEL ? decision : withExpiry(decision, command, view, region.time.timestamp);
+  return rulesAt(featureLevel).appliesTtls ? withExpiry(decision, command, view, region.time.timestamp) : decision;
 }
 
 function withExpiry(decision: Decision, command: Command, view: EntryView, timestamp: number): Decision {
@@ -215,7 +207,7 @@ function withExpiry(decision: Decision, command: Command, view: EntryView, times
 /** Encodes the `count` changes of a command for the next revision. */
 function rowEncoder(region: Region, { command, featureLevel }: EntryCommand, count: number): (change: Change) => Row {
   const revision = region.revision + 1;
-  const hasGroups = featureLevel >= SNAPSHOTS_LEVEL && (count > 1 || command.txn !== null);
+  const hasGroups = rulesAt(featureLevel).hasExpiryGroups && (count > 1 || command.txn !== null);
   const groupOf = hasGroups ? expiryGroupsOf(command.txn?.id ?? `${region.regionId}/${revision}`) : undefined;
   return ({ key, value, expiresAt, isExpiryKept, revision: kept }) => {
     const group = expiresAt === undefined || isExpiryKept ? undefined : groupOf?.(expiresAt - region.time.timestamp);

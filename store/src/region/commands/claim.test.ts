@@ -4,7 +4,7 @@ import { Command, CommandKind, decodeLoggedCommand, toBytes, type CommandInit } 
 import type { StoreEngineOptions } from "../../base/api.js";
 import { admitCommand } from "../../service/admit.js";
 import { permissionsOf } from "../../service/grants.js";
-import { checkCommand, levelOf } from "./table.js";
+import { checkCommand } from "./table.js";
 
 const idempotency = { fingerprint: Buffer.alloc(8) };
 const encode = (init: CommandInit = {}): Uint8Array =>
@@ -17,9 +17,8 @@ const encode = (init: CommandInit = {}): Uint8Array =>
   });
 
 describe("a command with an idempotency key", () => {
-  it("needs feature level 12, and has no key in an earlier entry", () => {
+  it("has no key in an earlier entry", () => {
     const bytes = encode({ kind: CommandKind.CMD_PUT });
-    assert.equal(levelOf(Command.decode(bytes)), 12);
     assert.equal(decodeLoggedCommand(bytes, 11).idempotency, null);
   });
 

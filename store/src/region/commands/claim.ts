@@ -3,7 +3,7 @@
  * because it reaches only its own user's keys.
  */
 import { RheaError } from "@rhea/common";
-import { IDEMPOTENCY_LEVEL, type Command } from "@rhea/proto";
+import { type Command } from "@rhea/proto";
 import { applied } from "./decision.js";
 
 function check({ idempotency }: Command): void {
@@ -12,7 +12,6 @@ function check({ idempotency }: Command): void {
 
 /** The rule for CMD_CLAIM in `table.ts`. A full disk takes it, because a delete needs it. */
 export const CLAIM_RULE = {
-  level: IDEMPOTENCY_LEVEL,
   from: "client",
   keys: "none",
   conflicts: "none",

@@ -22,7 +22,7 @@ export interface ApplyContext {
   readonly procedures?: readonly ProcedureCode[];
   /** The region's epoch version. Region times are comparable only while it stays the same. */
   readonly epochVersion?: number;
-  /** The entry's feature level; default 1. */
+  /** The entry's feature level; default `MIN_LEVEL`. */
   readonly featureLevel?: number;
   /** The revision that wrote the value which the view has just returned for an engine key. */
   readonly revisionOf?: (key: string) => number | undefined;

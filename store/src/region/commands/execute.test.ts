@@ -9,7 +9,7 @@ const text = `export const name = "fill", version = 1;
     if (args === "throw") throw new Error("no");
     while (args === "loop");
   }`;
-const open = (level = FEATURE_LEVEL) => openAtLevel(level, { procedures: compileProcedures([{ file: "f", text }]) });
+const open = () => openAtLevel(FEATURE_LEVEL, { procedures: compileProcedures([{ file: "f", text }]) });
 const fill = (keys: readonly string[], args: string): CommandInit => ({
   kind: CommandKind.CMD_EXECUTE,
   procedure: { name: "fill", version: 1 },
@@ -35,8 +35,8 @@ describe("execute", () => {
     assert.equal(ttlMs, 500);
   });
 
-  it("is refused before the log when it is malformed, unknown or too new", async () => {
-    const [subject, older] = [await open(), await open(4)];
+  it("is refused before the log when it is malformed or unknown", async () => {
+    const subject = await open();
     const { appliedIndex } = subject.region;
     const many = Array.from({ length: 257 }, (_, i) => `k${i}`);
     for (const [command, code] of [
@@ -51,7 +51,6 @@ describe("execute", () => {
     ] as const)
       await refused(execute(subject, command), code);
     assert.equal(subject.region.appliedIndex, appliedIndex);
-    await refused(execute(older, fill(["a"], "")), "VERSION_UNSUPPORTED");
   });
 
   it("fails on keys whose values are too large together", async () => {

@@ -3,7 +3,7 @@
  * guarantee determinism: a procedure that escapes it can make replicas diverge.
  */
 import { EMPTY_BYTES, RheaError, prefixedLatin1 } from "@rhea/common";
-import { PROCEDURES_LEVEL, PROCEDURE_LIMITS, callProblem, type Command } from "@rhea/proto";
+import { PROCEDURE_LIMITS, callProblem, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { runProcedure, type Row } from "../../procedures/run.js";
 import { checkEntries } from "./checks.js";
@@ -65,7 +65,6 @@ function decide(view: View, command: Command, { timestamp, procedures }: ApplyCo
 
 /** The rule for CMD_EXECUTE in `table.ts`. */
 export const EXECUTE_RULE = {
-  level: PROCEDURES_LEVEL,
   from: "client",
   keys: "entries",
   conflicts: "values",

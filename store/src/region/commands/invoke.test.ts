@@ -1,22 +1,21 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind, HANDLERS_LEVEL, decodeLoggedCommand, toBytes, type CommandInit } from "@rhea/proto";
+import { FEATURE_LEVEL, Command, CommandKind, decodeLoggedCommand, toBytes, type CommandInit } from "@rhea/proto";
 import { execute, open, openAtLevel, restart } from "../../testing/test-engine.js";
-import { checkCommand, levelOf } from "./table.js";
+import { checkCommand } from "./table.js";
 
 const INVOKE = { kind: CommandKind.CMD_INVOKE, key: Buffer.from("k"), handler: "refresh" };
 const commandOf = (init: CommandInit) => Command.decode(toBytes(Command, { ...INVOKE, ...init }));
 
 describe("CMD_INVOKE", () => {
-  it("needs its feature level, below which replicas skip its field", () => {
-    assert.equal(levelOf(commandOf({})), HANDLERS_LEVEL);
+  it("has no handler in an entry of an earlier level", () => {
     const handlerAt = (level: number) => decodeLoggedCommand(toBytes(Command, INVOKE), level).handler;
-    assert.deepEqual([handlerAt(HANDLERS_LEVEL - 1), handlerAt(HANDLERS_LEVEL)], ["", "refresh"]);
+    assert.deepEqual([handlerAt(11), handlerAt(12)], ["", "refresh"]);
   });
 
   it("reaches the listener once for all retries, and again if a crash makes the store replay it", async () => {
     const seen: string[] = [];
     const invocations = { onInvoked: ({ name }: { name: string }) => seen.push(name), onMissed: () => assert.fail() };
-    const subject = await openAtLevel(HANDLERS_LEVEL, { invocations, limits: { batchMs: 200 } });
+    const subject = await openAtLevel(FEATURE_LEVEL, { invocations, limits: { batchMs: 200 } });
     const session = { clientId: Buffer.alloc(16, 7), seq: 1, issuedAt: subject.env.clock.wallMs() };
     const { revision } = subject.internal;
     for (const _ of ["first attempt", "retry"]) await execute(subject, { ...INVOKE, ...session });

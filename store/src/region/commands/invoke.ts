@@ -3,7 +3,7 @@
  * row, and its result is the same whatever handlers a replica has, so they cannot make replicas diverge.
  */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
-import { HANDLERS_LEVEL, invocationProblem, type Command } from "@rhea/proto";
+import { invocationProblem, type Command } from "@rhea/proto";
 import { checkKey } from "./checks.js";
 import { applied } from "./decision.js";
 
@@ -15,7 +15,6 @@ function check({ key, handler, value }: Command): void {
 
 /** The rule for CMD_INVOKE in `table.ts`. */
 export const INVOKE_RULE = {
-  level: HANDLERS_LEVEL,
   from: "client",
   keys: "key",
   conflicts: "none",

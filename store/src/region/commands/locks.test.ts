@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CommandKind, ReadKind, type LockCommandInit } from "@rhea/proto";
+import { FEATURE_LEVEL, CommandKind, ReadKind, type LockCommandInit } from "@rhea/proto";
 import { bytes, execute, get, openAtLevel, put, refused, restart, settled } from "../../testing/test-engine.js";
 import type { Subject } from "../../testing/test-engine.js";
 
@@ -21,7 +21,7 @@ const release = sender(CommandKind.CMD_UNLOCK);
 describe("a lock at a store", () => {
   let subject: Subject;
   beforeEach(async () => {
-    subject = await openAtLevel(4);
+    subject = await openAtLevel(FEATURE_LEVEL);
   });
 
   it("has one holder until the very end of its lease, whom losers see", async () => {
@@ -86,7 +86,7 @@ describe("a lock at a store", () => {
     assert.ok(next.applied && next.revision > revision);
   });
 
-  it("is refused before the log if it is malformed, or the cluster is not at level 4", async () => {
+  it("is refused before the log if it is malformed", async () => {
     const before = subject.region.appliedIndex;
     const flaws = [
       { acquirer: key },
@@ -98,6 +98,5 @@ describe("a lock at a store", () => {
     for (const flaw of flaws) await refused(take(subject, "a", 1, flaw), "INVALID_ARGUMENT");
     await refused(execute(subject, { kind: CommandKind.CMD_UNLOCK, key }), "INVALID_ARGUMENT");
     assert.equal(subject.region.appliedIndex, before);
-    await refused(take(await openAtLevel(3), "a"), "VERSION_UNSUPPORTED");
   });
 });

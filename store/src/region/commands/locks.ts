@@ -3,14 +3,7 @@
  * arrive at any time, so each carries its `claim`, the acquirer's attempt number, and cannot affect a later attempt.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import {
-  CommandKind,
-  LOCKS_LEVEL,
-  LOCK_INSPECTION_LEVEL,
-  LOCK_LIMITS,
-  type Command,
-  type LockCommand,
-} from "@rhea/proto";
+import { CommandKind, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { decodeLock, encodeLock, ownerOf, type LockRecord } from "../../format/lock-record.js";
 import { checkKey } from "./checks.js";
@@ -75,7 +68,7 @@ function ruleFor(outcome: Outcome, grows: boolean, conflicts: "lock" | "none") {
     if (next !== "refused") return applied([{ key, value: encodeLock(next), expiresAt: next.endsAt }]);
     return { result: { applied: false, lockOwner: held && ownerOf(held, context.timestamp) }, changes: [] };
   };
-  return { level: LOCKS_LEVEL, from: "client", keys: "key", conflicts, grows, check, readSet, decide } as const;
+  return { from: "client", keys: "key", conflicts, grows, check, readSet, decide } as const;
 }
 
 function breakLock(view: View, command: Command, { timestamp }: ApplyContext): Decision {
@@ -89,7 +82,6 @@ function breakLock(view: View, command: Command, { timestamp }: ApplyContext): D
 
 /** Frees a lock without its acquirer's secret. */
 export const BREAK_LOCK_RULE = {
-  level: LOCK_INSPECTION_LEVEL,
   from: "admin",
   keys: "key",
   conflicts: "lock",

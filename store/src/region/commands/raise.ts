@@ -3,7 +3,7 @@
  * recovery.
  */
 import { EMPTY_BYTES, RheaError, asBuffer, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, MAX_RAISED_REVISION, RAISE_LEVEL, Raise, type Command } from "@rhea/proto";
+import { CommandKind, MAX_RAISED_REVISION, Raise, type Command } from "@rhea/proto";
 import { SEQUENCES } from "../../format/keys.js";
 import { checkEntries, checkRange } from "./checks.js";
 import { applied, decodeSequence, encodeSequence, type Decision, type ApplyContext, type View } from "./decision.js";
@@ -51,7 +51,6 @@ function raiseSequences(view: View, { entries }: Command, { sequenceFloor }: App
 
 export const RAISE_RULES = {
   [CommandKind.CMD_RAISE]: {
-    level: RAISE_LEVEL,
     from: "admin",
     keys: "range",
     conflicts: "none",
@@ -62,7 +61,6 @@ export const RAISE_RULES = {
     decide: "unbatched",
   },
   [CommandKind.CMD_RAISE_SEQUENCES]: {
-    level: RAISE_LEVEL,
     from: "admin",
     keys: "entries",
     conflicts: "none",

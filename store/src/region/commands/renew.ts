@@ -1,6 +1,6 @@
 /** CMD_RENEW: extends a key's TTL, and keeps its value and version (docs/internals/expiry-and-locks.md). */
 import { RheaError, prefixedLatin1, type ErrorCode } from "@rhea/common";
-import { CommandKind, RENEW_LEVEL, type Command } from "@rhea/proto";
+import { CommandKind, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { SAMPLE_BYTES, type KeySample } from "../../overlay/key-sample.js";
 import { checkKey } from "./checks.js";
@@ -31,7 +31,6 @@ function decide(view: View, command: Command, context: ApplyContext): Decision {
 
 /** The rule for CMD_RENEW in `table.ts`. */
 export const RENEW_RULE = {
-  level: RENEW_LEVEL,
   from: "client",
   keys: "key",
   conflicts: "ttl",

@@ -7,7 +7,6 @@ import {
   LIMITS,
   MAX_RAISED_REVISION,
   Mirror,
-  STANDBY_LEVEL,
   type Command,
   type StoredRow,
 } from "@rhea/proto";
@@ -60,7 +59,6 @@ function ruleFor(name: string, checkValue: (command: Command) => void, grows: bo
     }
   };
   return {
-    level: STANDBY_LEVEL,
     from: "admin",
     keys: "range",
     conflicts: "none",

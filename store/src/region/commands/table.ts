@@ -3,29 +3,7 @@
  * not compile.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import {
-  BASE_LEVEL,
-  CHANGELOG_LEVEL,
-  CommandKind,
-  EXTENDED_WRITES_LEVEL,
-  IDEMPOTENCY_LEVEL,
-  KEYSPACES_LEVEL,
-  LIMITS,
-  MERGE_LEVEL,
-  PACKS_LEVEL,
-  RANGE_CHECKS_LEVEL,
-  SESSION_EXPIRY_LEVEL,
-  SEVERAL_CHILDREN_LEVEL,
-  TRANSACTIONS_LEVEL,
-  TTL_CHECKS_LEVEL,
-  TTL_LEVEL,
-  TxnStepKind,
-  VERIFY_LEVEL,
-  VERSIONS_LEVEL,
-  maxKeysOf,
-  type Command,
-  type KeyValue,
-} from "@rhea/proto";
+import { MIN_LEVEL, CommandKind, LIMITS, TxnStepKind, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
 import {
   checkEntries,
@@ -56,15 +34,14 @@ import { INVOKE_RULE } from "./invoke.js";
 import { BREAK_LOCK_RULE, LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
 import { RENEW_RULE } from "./renew.js";
-import { CROSS_REGION_KINDS, isPut, readsTtl, usesRevision } from "../transactions/operations.js";
-import { checksRanges } from "../transactions/range-checks.js";
+import { CROSS_REGION_KINDS, isPut } from "../transactions/operations.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
 import { STANDBY_RULES } from "./standby.js";
 
 /** What a kind of command means. */
 export interface CommandRule {
-  /** The feature level that must be in effect before it enters a log. */
-  readonly level: number;
+  /** The feature level that must be in effect before it enters a log. Default `MIN_LEVEL`. */
+  readonly level?: number;
   /** Who may propose it. `store` is the region's leader, acting for PD or an administrator. */
   readonly from: "client" | "admin" | "store" | "nobody";
   /**
@@ -128,13 +105,13 @@ function refuseKind({ kind }: Command): never {
   throw new RheaError("VERSION_UNSUPPORTED", `command kind ${kind} is not known to this store; upgrade it`);
 }
 
-const WRITES = { level: BASE_LEVEL, from: "client", conflicts: "values", grows: true } as const;
+const WRITES = { from: "client", conflicts: "values", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
 const DELETES = { ...WRITES, grows: false, readSet: nothing } as const;
 const KEYLESS = { keys: "none", conflicts: "none", grows: false, readSet: nothing } as const;
 const OWN = { ...KEYLESS, from: "store", decide: "unbatched" } as const;
 const UPKEEP = { ...OWN, passesFence: true } as const;
-const MERGES = { ...UPKEEP, level: MERGE_LEVEL, check: nothing } as const;
+const MERGES = { ...UPKEEP, check: nothing } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
 const RESERVED: CommandRule = {
   ...WRITES,
@@ -202,14 +179,9 @@ const RULES = {
     },
   },
   [CommandKind.CMD_COMPARE_AND_PUT_ALL]: comparesAll(put),
-  // A kind of its own: an older store would overlook `remove` and write an empty value.
-  [CommandKind.CMD_COMPARE_AND_WRITE_ALL]: {
-    ...comparesAll((entry) => (entry.remove ? remove(entry) : put(entry))),
-    level: EXTENDED_WRITES_LEVEL,
-  },
+  [CommandKind.CMD_COMPARE_AND_WRITE_ALL]: comparesAll((entry) => (entry.remove ? remove(entry) : put(entry))),
   [CommandKind.CMD_MERGE]: {
     ...WRITES,
-    level: EXTENDED_WRITES_LEVEL,
     ttl: "keeps",
     copies: true,
     keys: "key",
@@ -230,7 +202,6 @@ const RULES = {
   },
   [CommandKind.CMD_PUT_EACH]: {
     ...WRITES,
-    level: PACKS_LEVEL,
     blindly: "puts",
     keys: "entries",
     check: checkPack,
@@ -289,19 +260,18 @@ const RULES = {
   [CommandKind.CMD_NOOP]: { ...WRITES, ...KEYLESS, passesFence: true, check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
     ...UPKEEP,
-    level: BASE_LEVEL,
     check: ({ split }) => {
       if (split === null) throw new RheaError("INVALID_ARGUMENT", "split without its parameters");
       for (const { splitKey } of [split, ...split.furtherChildren]) checkKey(splitKey);
     },
   },
-  [CommandKind.CMD_VERIFY]: { ...UPKEEP, level: VERIFY_LEVEL, check: nothing },
-  [CommandKind.CMD_QUARANTINE]: { ...UPKEEP, level: VERIFY_LEVEL, check: nothing },
-  [CommandKind.CMD_EXPIRE_SESSIONS]: { ...UPKEEP, level: SESSION_EXPIRY_LEVEL, check: nothing },
-  [CommandKind.CMD_SWEEP]: { ...OWN, level: TTL_LEVEL, check: nothing },
-  [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, level: CHANGELOG_LEVEL, check: nothing },
+  [CommandKind.CMD_VERIFY]: { ...UPKEEP, check: nothing },
+  [CommandKind.CMD_QUARANTINE]: { ...UPKEEP, check: nothing },
+  [CommandKind.CMD_EXPIRE_SESSIONS]: { ...UPKEEP, check: nothing },
+  [CommandKind.CMD_SWEEP]: { ...OWN, check: nothing },
+  [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
-  [CommandKind.CMD_KEYSPACE]: { ...OWN, level: KEYSPACES_LEVEL, check: nothing, decide: "keyspace" },
+  [CommandKind.CMD_KEYSPACE]: { ...OWN, check: nothing, decide: "keyspace" },
   [CommandKind.CMD_MERGE_RESERVE]: MERGES,
   [CommandKind.CMD_MERGE_PREPARE]: MERGES,
   [CommandKind.CMD_MERGE_COMMIT]: MERGES,
@@ -335,14 +305,7 @@ export function needsSpace(command: Command): boolean {
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
-  if (command.idempotency !== null) return IDEMPOTENCY_LEVEL;
-  if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(readsTtl)) return TTL_CHECKS_LEVEL;
-  if (checksRanges(command)) return RANGE_CHECKS_LEVEL;
-  if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(usesRevision)) return VERSIONS_LEVEL;
-  if (command.txn?.sharesReads === true) return VERSIONS_LEVEL;
-  if (command.crossRegion) return TRANSACTIONS_LEVEL;
-  if (command.split !== null && command.split.furtherChildren.length > 0) return SEVERAL_CHILDREN_LEVEL;
-  return Math.max(ruleOf(command).level, command.ttlMs === 0 ? BASE_LEVEL : TTL_LEVEL);
+  return ruleOf(command).level ?? MIN_LEVEL;
 }
 
 export function needsOwnEntry(command: Command): command is Command & { readonly kind: StandaloneKind } {

@@ -3,7 +3,6 @@
  * the replicas of a region. An entry may be stale or outside the region's range, so readers check its row.
  */
 import type { KeyRange } from "@rhea/common";
-import { EXPIRY_INDEX_LEVEL } from "@rhea/proto";
 import { decodeExpiryIndex, decodeExpiryRun } from "../../format/expiry-index.js";
 import type { ExpiryEntry, ExpiryIndexRecord } from "../../format/expiry-index.js";
 import { EXPIRY_INDEX_RANGE, expiryIndexKey, expiryRunKey, expiryRunsRange, sequenceOfKey } from "../../format/keys.js";
@@ -45,19 +44,12 @@ export class ExpiryIndexes {
   readonly garbage: KeyRange[] = [];
   readonly #kv: KvView;
   readonly #overlay: Overlay;
-  readonly #active: { readonly level: number };
   readonly #indexes = new Map<number, Index>();
   #nextRunId = 0;
 
-  constructor(kv: KvView, overlay: Overlay, activeFeatureLevel: { readonly level: number }) {
+  constructor(kv: KvView, overlay: Overlay) {
     this.#kv = kv;
     this.#overlay = overlay;
-    this.#active = activeFeatureLevel;
-  }
-
-  /** False while the store could be rolled back to a build that does not maintain indexes. */
-  get isEnabled(): boolean {
-    return this.#active.level >= EXPIRY_INDEX_LEVEL;
   }
 
   /** Call it once, before any peer starts. Throws CORRUPTION. */
@@ -116,8 +108,7 @@ export class ExpiryIndexes {
     const expiresAt = expiryOf(envelope);
     if (expiresAt === Infinity) return;
     let index = this.#indexes.get(regionId);
-    if (index === undefined && expiries.earliest === undefined && this.isEnabled)
-      this.#addRun((index = this.#create(regionId, true)));
+    if (index === undefined && expiries.earliest === undefined) this.#addRun((index = this.#create(regionId, true)));
     if (index !== undefined) this.#append(index, { key, expiresAt });
     expiries.note(expiresAt);
   }

@@ -16,7 +16,7 @@ export class SnapshotIndexer {
   constructor(indexes: ExpiryIndexes, regionId: number, earliest = Infinity) {
     this.#earliest = earliest;
     indexes.drop(regionId);
-    if (earliest !== Infinity && indexes.isEnabled) this.#build = indexes.beginBuild(regionId);
+    if (earliest !== Infinity) this.#build = indexes.beginBuild(regionId);
   }
 
   add(key: string, envelope: Buffer): void {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, encodeRowBlock, type RowChange } from "@rhea/common";
-import { Command, CommandKind, Fence, FenceMode, Mirror, Raise, Read, ReadKind, STANDBY_LEVEL } from "@rhea/proto";
+import { FEATURE_LEVEL, Command, CommandKind, Fence, FenceMode, Mirror, Raise, Read, ReadKind } from "@rhea/proto";
 import { toBytes, type FenceInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../../base/api.js";
 import { admitCommand, refusalOfRead } from "../../service/admit.js";
@@ -23,14 +23,14 @@ const mirror = (subject: Subject, generation: number, ...rows: RowChange[]) =>
   });
 
 async function standby(): Promise<Subject> {
-  const subject = await openAtLevel(STANDBY_LEVEL);
+  const subject = await openAtLevel(FEATURE_LEVEL);
   await fence(subject, { generation: 5, mode: FenceMode.FENCE_MIRROR });
   return subject;
 }
 
 describe("a region's fence", () => {
   it("stops a write that was queued before it was applied, and survives a restart", async () => {
-    const before = await openAtLevel(STANDBY_LEVEL);
+    const before = await openAtLevel(FEATURE_LEVEL);
     await Promise.all([
       fence(before, { generation: 1, mode: FenceMode.FENCE_CLOSED }),
       refused(put(before, "k", "v"), "SERVER_BUSY"),
@@ -43,7 +43,7 @@ describe("a region's fence", () => {
   });
 
   it("travels in snapshots, with the record", async () => {
-    const [ahead, behind] = [await standby(), await openAtLevel(STANDBY_LEVEL)];
+    const [ahead, behind] = [await standby(), await openAtLevel(FEATURE_LEVEL)];
     await fence(ahead, { generation: 6, expectedGeneration: 5, record: "a" });
     const land = await settled(ahead.env, sendSnapshot(ahead.internal, behind));
     await settled(behind.env, land(behind.internal));

@@ -2,17 +2,8 @@
  * The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1, type KeyRange } from "@rhea/common";
-import {
-  CommandKind,
-  LIMITS,
-  TRANSACTION_LIMITS,
-  TxnOp,
-  TxnResult,
-  UNKNOWN_TXN_OPS,
-  VERSIONS_LEVEL,
-  toBytes,
-} from "@rhea/proto";
-import { RANGE_CHECKS_LEVEL, RangeDigest, highestKeyOf, isRangeCheck } from "@rhea/proto";
+import { MIN_LEVEL, rulesAt, CommandKind, LIMITS, TRANSACTION_LIMITS, TxnOp, TxnResult, toBytes } from "@rhea/proto";
+import { RangeDigest, highestKeyOf, isRangeCheck } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
 import { DATA, LOCKS } from "../../format/keys.js";
 import { decodeLock } from "../../format/lock-record.js";
@@ -37,7 +28,7 @@ const hasSeveralBits = (bits: number): boolean => (bits & (bits - 1)) !== 0;
 export const isCheck = ({ ops }: KeyValue): boolean => (ops & CHECKS) !== 0;
 const isRevisionCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_REVISION) !== 0;
 export const isLockCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_LOCK) !== 0;
-export const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry) || isLockCheck(entry);
+const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry) || isLockCheck(entry);
 export const isTtlCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_TTL) !== 0;
 export const keepsTtl = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_KEEP_TTL) !== 0;
 export const readsTtl = (entry: KeyValue): boolean => isTtlCheck(entry) || keepsTtl(entry);
@@ -112,7 +103,7 @@ export function checkTransaction(command: Command): void {
     if (ops === 0 || (ops & ~(READS | WRITES)) !== 0 || hasSeveralBits(ops & WRITES) || hasSeveralBits(ops & CHECKS))
       throw new RheaError(
         "INVALID_ARGUMENT",
-        `atomic: ops ${ops} ${UNKNOWN_TXN_OPS} with at most one check and one write`,
+        `atomic: ops ${ops} is not a set of TxnOp with at most one check and one write`,
       );
     if (isLockCheck(entry) && ops !== TxnOp.TXN_CHECK_LOCK)
       throw new RheaError("INVALID_ARGUMENT", `atomic: ops ${ops} combines a lock check with another operation`);
@@ -198,7 +189,7 @@ export function readKeys(operations: readonly KeyValue[]): string[] {
 /** The result of a command whose check has failed. It names the entry, if that is one of the command's own. */
 export function checkFailed({ entries }: Command, failed: KeyValue | undefined, context: ApplyContext): Decision {
   const failedEntry = failed === undefined ? -1 : entries.indexOf(failed);
-  if (failedEntry < 0 || (context.featureLevel ?? 1) < VERSIONS_LEVEL) return NOT_APPLIED;
+  if (failedEntry < 0 || !rulesAt(context.featureLevel ?? MIN_LEVEL).namesFailedCheck) return NOT_APPLIED;
   return { result: { applied: false, value: toBytes(TxnResult, { failedEntry }) }, changes: [] };
 }
 
@@ -284,7 +275,7 @@ export function evaluate(view: View, command: Command, context: ApplyContext): D
   const local = localEntries(command, all);
   const refusal = refusalByChecks(view, command, local, context) ?? refusalByRanges(command, context);
   if (refusal !== undefined) return refusal;
-  const withRevisions = command.withRevisions && (context.featureLevel ?? 1) >= RANGE_CHECKS_LEVEL;
+  const withRevisions = command.withRevisions && rulesAt(context.featureLevel ?? MIN_LEVEL).returnsRevisions;
   const values = readValues(view, all, withRevisions ? context.revisionOf : undefined);
   if (values === undefined) return tooLarge(all);
   const writes = lastWrites(local);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind, TxnOp, TxnStepKind, decodeLoggedCommand, toBytes, type CommandInit } from "@rhea/proto";
+import { FEATURE_LEVEL, Command, CommandKind, TxnOp, TxnStepKind, toBytes, type CommandInit } from "@rhea/proto";
 import { mayWrite, permissionsOf } from "../../service/grants.js";
-import { bytes, execute, openAtLevel, refused, sendSnapshot, settled } from "../../testing/test-engine.js";
+import { bytes, execute, openAtLevel, sendSnapshot, settled } from "../../testing/test-engine.js";
 import { checkCommand, needsSpace } from "../commands/table.js";
 
 const kind = CommandKind.CMD_TRANSACTION;
@@ -36,7 +36,7 @@ describe("transaction commands", () => {
     assert.deepEqual(allowed("b", "write", eachOp), []);
   });
 
-  it("check a range only with a grant for all of it, within the limits, and from feature level 10", async () => {
+  it("check a range only with a grant for all of it, and within the limits", async () => {
     const range = (end: string, revision = 0): CommandInit => ({
       kind,
       entries: [{ key, value: bytes(end), ops: TxnOp.TXN_CHECK_RANGE, expect: Buffer.alloc(16), revision }],
@@ -47,8 +47,7 @@ describe("transaction commands", () => {
       [true, false, false],
     );
     assert.throws(() => checkCommand(command(range("b", 16_385)), 1), { code: "BATCH_TOO_LARGE" });
-    await refused(execute(await openAtLevel(9), range("b")), "VERSION_UNSUPPORTED");
-    assert.equal((await execute(await openAtLevel(10), range("b"))).applied, true);
+    assert.equal((await execute(await openAtLevel(FEATURE_LEVEL), range("b"))).applied, true);
   });
 
   it("need disk space only for a put, and never after the prepare", () => {
@@ -56,13 +55,8 @@ describe("transaction commands", () => {
     assert.deepEqual(eachStep.map(needsSpace), [true, false, false, false, false]);
   });
 
-  it("do not exist below feature level 8", async () => {
-    await refused(execute(await openAtLevel(7), { kind, entries }), "VERSION_UNSUPPORTED");
-    assert.equal(decodeLoggedCommand(toBytes(Command, PREPARE), 7).txn, null);
-  });
-
   it("defer a write that follows a proposed prepare until the resolve", async () => {
-    const subject = await openAtLevel(8);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     const prepared = subject.region.execute(PREPARE);
     const write = subject.region.execute({ kind: CommandKind.CMD_GET_AND_PUT, key, value: bytes("2") });
     const tokens = [(await settled(subject.env, prepared)).revision];
@@ -71,7 +65,7 @@ describe("transaction commands", () => {
   });
 
   it("propose a write again if it meets an intent only at apply", async () => {
-    const subject = await openAtLevel(8);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     const prepared = subject.region.execute(PREPARE);
     subject.internal.proposals.runBatch();
     subject.internal.intentWaits.forgetProposals();
@@ -82,7 +76,7 @@ describe("transaction commands", () => {
   });
 
   it("leave intents that a snapshot carries and replaces", async () => {
-    const [from, to] = [await openAtLevel(8), await openAtLevel(8)];
+    const [from, to] = [await openAtLevel(FEATURE_LEVEL), await openAtLevel(FEATURE_LEVEL)];
     await execute(from, PREPARE);
     await execute(to, { ...PREPARE, entries: [{ key: bytes("b"), ops: TxnOp.TXN_GET }] });
     const install = await settled(from.env, sendSnapshot(from.internal, to));

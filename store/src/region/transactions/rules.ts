@@ -14,7 +14,7 @@
  * committed, and no record means aborted.
  */
 import { InvariantError, asBuffer, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, TRANSACTIONS_LEVEL, TRANSACTION_LIMITS, toBytes } from "@rhea/proto";
+import { CommandKind, TRANSACTION_LIMITS, toBytes } from "@rhea/proto";
 import { TxnFailure, TxnOp, TxnRecord, TxnResult, TxnShareKind, TxnStepKind } from "@rhea/proto";
 import type { Command, KeyValue, KeyValueInit, TxnIntent, TxnStep } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../../format/keys.js";
@@ -189,7 +189,6 @@ const forget = (view: View, command: Command): Decision =>
   applied(recordOf(view, command) === null ? [] : [{ key: recordKey(command), value: undefined }]);
 
 const SHARED = {
-  level: TRANSACTIONS_LEVEL,
   keys: "entries",
   // It depends on the entries: see `needsSpace`.
   grows: false,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CommandKind, ReadKind, TTL_CHECKS_LEVEL, TxnOp, TxnStepKind, type KeyValueInit } from "@rhea/proto";
+import { FEATURE_LEVEL, CommandKind, ReadKind, TxnOp, TxnStepKind, type KeyValueInit } from "@rhea/proto";
 import { bytes, execute, openAtLevel, refused, settled } from "../../testing/test-engine.js";
 
 const kind = CommandKind.CMD_TRANSACTION;
@@ -9,7 +9,7 @@ const KEEP = { key, ops: TxnOp.TXN_PUT | TxnOp.TXN_KEEP_TTL, value: bytes("new")
 
 /** Prepares operations on a key that has 400 ms left. */
 async function prepared(...entries: KeyValueInit[]) {
-  const subject = await openAtLevel(TTL_CHECKS_LEVEL);
+  const subject = await openAtLevel(FEATURE_LEVEL);
   await execute(subject, { kind: CommandKind.CMD_PUT, key, value: bytes("old"), ttlMs: 400 });
   const txn = { kind: TxnStepKind.TXN_PREPARE, id: "t", primaryKey: bytes("z"), sharesReads: true };
   const { applied, revision } = await execute(subject, { kind, entries, txn });
@@ -59,7 +59,7 @@ describe("TTLs between a prepare and its resolve", () => {
 
 describe("operations on TTLs", () => {
   it("refuse what contradicts them", async () => {
-    const subject = await openAtLevel(TTL_CHECKS_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     for (const entry of [
       { ...CHECK, ttlMs: 0 },
       { ...CHECK, value: key },
@@ -71,7 +71,7 @@ describe("operations on TTLs", () => {
   });
 
   it("count each row once against the bytes that a transaction may read @slow", async () => {
-    const subject = await openAtLevel(TTL_CHECKS_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     const keys = ["a", "b", "c", "d", "e", "f"].map(bytes);
     for (const each of keys)
       await subject.env.time.finish(

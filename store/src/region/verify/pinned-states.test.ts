@@ -32,13 +32,11 @@ describe("states fixed for comparisons", () => {
     return answer.digest ?? assert.fail();
   };
 
-  const open = async (featureLevel: number): Promise<void> => {
-    ({ env, kv, engine, region } = await openAtLevel(featureLevel));
+  beforeEach(async () => {
+    ({ env, kv, engine, region } = await openAtLevel(FEATURE_LEVEL));
     logged = [];
     env.logger.log = (level, message) => void logged.push(`${level} ${message}`);
-  };
-
-  beforeEach(() => open(FEATURE_LEVEL));
+  });
 
   it("are of exactly their place in the log, whatever was written before anybody asked", async () => {
     await put("1");
@@ -75,13 +73,6 @@ describe("states fixed for comparisons", () => {
     await env.time.settle();
     assert.equal(ask(1, index).status, DigestStatus.DIGEST_MISSING);
     assert.match(logged.join(), /error region 10: its data here could not be read.*i\/o error/);
-  });
-
-  it("are not fixed for, while a store of the cluster would not know the command", async () => {
-    await open(1);
-    await assert.rejects(fix(1), { code: "VERSION_UNSUPPORTED", details: { regionId: REGION, retryAfterMs: 250 } });
-    await env.time.finish(engine.raiseFeatureLevel(2));
-    await fix(1);
   });
 
   it("are waited for by whoever asks early; another peer and another cluster are told so", async () => {

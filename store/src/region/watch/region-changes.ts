@@ -4,7 +4,7 @@
  * {@link RegionChanges.oldest} on.
  */
 import { InvariantError, overlaps, type KeyRange } from "@rhea/common";
-import { TRANSACTION_IDS_LEVEL, type KeepChanges } from "@rhea/proto";
+import { type KeepChanges } from "@rhea/proto";
 import type { ExpiryHint } from "../expiry/expiry-hint.js";
 import { isBefore, positionAt, type LogPosition } from "../../format/changes.js";
 import type { Recording, RecordingLease, Segment } from "../../format/region-record.js";
@@ -24,7 +24,7 @@ interface Owner {
   readonly revision: number;
   readonly time: { readonly timestamp: number };
   readonly expiries: ExpiryHint;
-  readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay; readonly featureLevel: number };
+  readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay };
   readonly watchWaits: Pick<WatchWaits, "onChange" | "wakeAll">;
   markRecordDirty(): void;
 }
@@ -231,11 +231,10 @@ export class RegionChanges {
   #append(revision: number, rows: readonly Replacement[], transactionId: string | undefined): void {
     const own = this.#segments.at(-1)?.log;
     if (own === undefined) return;
-    const { time, watchWaits, context } = this.#region;
-    const hasId = transactionId !== undefined && context.featureLevel >= TRANSACTION_IDS_LEVEL;
+    const { time, watchWaits } = this.#region;
     const withPrevious = this.#lease?.previous !== undefined;
     for (const change of describeChanges(rows, { revision, timestamp: time.timestamp, withPrevious })) {
-      own.append(hasId ? { ...change, transactionId } : change);
+      own.append(transactionId === undefined ? change : { ...change, transactionId });
       watchWaits.onChange(change);
     }
   }

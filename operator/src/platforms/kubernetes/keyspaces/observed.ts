@@ -112,8 +112,6 @@ export const REASONS = {
   SecretConflict: "stalled",
   IssuerDamaged: "stalled",
   OutOfSpace: "stalled",
-  WeightUnsupported: "stalled",
-  SettingUnsupported: "stalled",
   ClientCaInvalid: "stalled",
   RestoreNotAllowed: "stalled",
   RestoreFailed: "stalled",

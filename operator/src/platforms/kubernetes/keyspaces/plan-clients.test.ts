@@ -51,11 +51,6 @@ describe("a RheaKeyspace's client settings", () => {
     fixture.api.edit(KEYSPACES, "a", { spec: { clientCA: BRAINPOOL_CA } });
     assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["ClientCaInvalid", [1, true]]);
   });
-
-  it("are reported on an older cluster, which still serves the keyspace", async () => {
-    const fixture = await start();
-    assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["SettingUnsupported", [1, false]]);
-  });
 });
 
 describe("a RheaKeyspace's credentials", () => {

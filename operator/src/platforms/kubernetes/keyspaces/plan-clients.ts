@@ -9,23 +9,13 @@ import { changedLimits } from "../../keyspace-settings.js";
 import { readiness, type ObservedKeyspace, type Readiness } from "./observed.js";
 import { wantedCas } from "./plan-secrets.js";
 
-const LEVEL_8_FIELDS = ["maxRequestBytes", "maxTxnOps", "passwordLogin", "clientCA", "clientNames"] as const;
-
-/**
- * Whether the cluster's feature level is at least 8, which LEVEL_8_FIELDS need. KeyspaceInfo does not carry the level,
- * but has a weight from that level on.
- */
-const hasLevel8 = ({ settings }: KeyspaceInfo): boolean => typeof settings?.weight === "number";
-
 const sorted = (cas: readonly Uint8Array[] = []) => cas.map((der) => Buffer.from(der).toString("base64")).sort();
 
 /**
  * The settings that differ. CAs and client names change in one step, so that a new CA never applies with the old names.
  */
 export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): KeyspaceChange {
-  const spec: RheaKeyspaceSpec = hasLevel8(info)
-    ? observed.object.spec
-    : { clusterName: observed.object.spec.clusterName };
+  const { spec } = observed.object;
   const { passwordLogin = false, clientNames = [] } = spec;
   const live = clientSettingsOf(info.settings);
   const given = readClientCas(spec.clientCA);
@@ -45,16 +35,4 @@ export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): K
 export function checkClientCa({ clientCA }: RheaKeyspaceSpec): Readiness | undefined {
   const given = readClientCas(clientCA);
   return typeof given === "string" ? readiness("ClientCaInvalid", `spec.clientCA ${given}`) : undefined;
-}
-
-/** Reports the fields that {@link clientChanges} could not apply. */
-export function checkClientFields(spec: RheaKeyspaceSpec, info: KeyspaceInfo): Readiness | undefined {
-  const invalid = checkClientCa(spec);
-  if (invalid !== undefined) return invalid;
-  const fields = LEVEL_8_FIELDS.filter((field) => spec[field] !== undefined).join(", ");
-  if (hasLevel8(info) || fields === "") return undefined;
-  return readiness(
-    "SettingUnsupported",
-    `the version of RheaCluster ${spec.clusterName} does not support ${fields}: upgrade it`,
-  );
 }

@@ -24,7 +24,7 @@ import {
   type Step,
   type Readiness,
 } from "./observed.js";
-import { checkClientCa, checkClientFields, clientChanges } from "./plan-clients.js";
+import { checkClientCa, clientChanges } from "./plan-clients.js";
 import { secretConflictOf, planSecrets, planRenewals, checkRevocation } from "./plan-secrets.js";
 
 /** Returns the next step, or the Ready condition if there is none. */
@@ -125,7 +125,7 @@ function planKeyspaceItself(observed: ObservedKeyspace, cluster: ObservedCluster
     planSettings(observed, info) ??
     planSecrets(observed, cluster) ??
     planWeight(object, info) ??
-    checkClientFields(object.spec, info) ??
+    checkClientCa(object.spec) ??
     planTokenTtl(observed, cluster, info) ??
     checkRevocation(observed) ??
     readinessOf(info, cluster)
@@ -184,17 +184,11 @@ function planSettings(observed: ObservedKeyspace, info: KeyspaceInfo): Step | un
  * Planned after `planSettings` and the certificates, so that a cluster without weights still gets those. Such a cluster
  * reports no weight.
  */
-function planWeight({ spec }: RheaKeyspaceObject, info: KeyspaceInfo): Step | Readiness | undefined {
+function planWeight({ spec }: RheaKeyspaceObject, info: KeyspaceInfo): Step | undefined {
   const weight = weightOf(spec);
-  if (weight === weightOf(info.settings)) return undefined;
-  if (typeof info.settings?.weight === "number") return { kind: "configure", keyspace: info, change: { weight } };
-  return readiness(
-    "WeightUnsupported",
-    `the version of RheaCluster ${spec.clusterName} does not support weights: upgrade it, or remove spec.weight`,
-  );
+  return weight === weightOf(info.settings) ? undefined : { kind: "configure", keyspace: info, change: { weight } };
 }
 
-/** An older cluster refuses this step, which the status then reports. So everything else comes first. */
 function planTokenTtl(observed: ObservedKeyspace, cluster: ObservedCluster, info: KeyspaceInfo): Step | undefined {
   const change = changedTokenTtl(observed.object.spec, info.settings);
   return change && (planRenewals(observed, cluster) ?? { kind: "configure", keyspace: info, change });

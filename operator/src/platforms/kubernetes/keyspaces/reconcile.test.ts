@@ -95,17 +95,11 @@ describe("a RheaKeyspace", () => {
     assert.equal(fixture.connects, 1);
   });
 
-  it("gets its weight once the cluster supports weights, and the default when the field is removed", async () => {
+  it("gets its weight, and the default when the field is removed", async () => {
     const fixture = await start({ weight: 5 });
-    assert.equal(await fixture.reconcile(), "WeightUnsupported");
-    assert.ok(opens(fixture, fixture.secret()["tls.crt"]));
-    fixture.writes.length = 0;
-    await fixture.reconcile();
-    assert.equal(fixture.writes.length, 0);
-    fixture.info = infoOf({ ...fixture.info, settings: { ...fixture.info?.settings, weight: 1 } });
-    assert.deepEqual([await fixture.reconcile(), fixture.info.settings?.weight], ["Ready", 5]);
+    assert.deepEqual([await fixture.reconcile(), fixture.info?.settings?.weight], ["Ready", 5]);
     fixture.api.edit(KEYSPACES, "a", { spec: { weight: null } });
-    assert.deepEqual([await fixture.reconcile(), fixture.info.settings?.weight], ["Ready", 1]);
+    assert.deepEqual([await fixture.reconcile(), fixture.info?.settings?.weight], ["Ready", 1]);
   });
 
   it("waits for one that is loading, then adopts it with the settings it has", async () => {

@@ -4,31 +4,23 @@
  * Every replica must decode an entry alike, whatever its build. Fields that are newer than the entry's level are
  * therefore skipped, as a build of that level would skip them.
  */
-import { Command } from "../gen/rhea.js";
-import {
-  HANDLERS_LEVEL,
-  LOCKS_LEVEL,
-  PROCEDURES_LEVEL,
-  RENEW_LEVEL,
-  TRANSACTIONS_LEVEL,
-  VERSIONS_LEVEL,
-} from "./feature-level.js";
-import { Reader } from "./wire.js";
+import { Command } from "../../gen/rhea.js";
+import { Reader } from "../wire.js";
 
 /**
  * The highest field numbers that are known below a feature level: of a command, and of any message in one. The first
  * matching row applies, so they are in ascending order. Rows of released levels must not change.
  */
 const KNOWN_FIELDS = [
-  { below: LOCKS_LEVEL, command: 16, inner: 3 },
-  { below: PROCEDURES_LEVEL, command: 17, inner: 5 },
-  { below: TRANSACTIONS_LEVEL, command: 18, inner: 5 },
-  { below: VERSIONS_LEVEL, command: 20, inner: 6 },
-  { below: RENEW_LEVEL, command: 20, inner: Infinity },
-  { below: HANDLERS_LEVEL, command: 25, inner: Infinity },
+  { below: 4, command: 16, inner: 3 },
+  { below: 5, command: 17, inner: 5 },
+  { below: 8, command: 18, inner: 5 },
+  { below: 9, command: 20, inner: 6 },
+  { below: 10, command: 20, inner: Infinity },
+  { below: 12, command: 25, inner: Infinity },
 ] as const;
 type KnownFields = (typeof KNOWN_FIELDS)[number];
-/** `Command.txn`, which has more fields at `TRANSACTIONS_LEVEL` than the other messages. */
+/** `Command.txn`, which has more fields at level 8 than the other messages. */
 const TXN_STEP = { field: 20, inner: 8 };
 /** A field number that protobuf reserves, so every decoder skips it. */
 const UNUSED_FIELD = 19_000;

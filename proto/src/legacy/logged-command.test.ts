@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind } from "../gen/rhea.js";
+import { Command, CommandKind } from "../../gen/rhea.js";
 import { decodeLoggedCommand } from "./logged-command.js";
 
 describe("a command in the log", () => {

@@ -8,6 +8,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { join } from "node:path";
 import { RheaError, type RheaClient } from "@rhea/client";
 import { folderPerSuite } from "@rhea/testkit";
+import { flushTables, zeroSector } from "./harness/damage.js";
 import { suiteCluster, untilAllApplied } from "./harness/local-cluster.js";
 import { startLoneStore } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
@@ -56,6 +57,25 @@ describe("a cluster whose disks are hurt", function () {
     const [, offset] = /group \d+ is condemned: \S+\.wal offset (\d+): frame \d+ is damaged/.exec(log) ?? [];
     assert.ok(Number(offset) > 0 && Number(offset) < at, log.slice(-2_000));
     await check(kv, "flip");
+  });
+
+  it("replaces a store with a zeroed sector in a table, and serves no wrong read meanwhile", async () => {
+    await fill(await cluster.start(), "sector");
+    await untilAllApplied(cluster);
+    const stores = join(cluster.dataDir, "stores");
+    const [name = ""] =
+      cluster.running?.status().processes.flatMap((one) => (one.role === "store" ? one.name : [])) ?? [];
+    await cluster.stop();
+    await flushTables(join(stores, name, "data", "leveldb"));
+    zeroSector(join(stores, name, "data", "leveldb"));
+
+    const kv = await cluster.start();
+    await until("its directory is deleted", async () => {
+      await check(kv, "sector");
+      return !readdirSync(stores).includes(name);
+    });
+    await mended(kv, "replace-peer", "operator");
+    assert.match(logOf(name), /\.ldb: a block fails its checksum at byte \d+/);
   });
 
   it("replaces a store whose older copy was brought back", async () => {

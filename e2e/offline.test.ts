@@ -170,7 +170,11 @@ describe("rheactl offline log", function () {
       writeFileSync(join(files, name), bytes);
       const damaged = await verify();
       assert.equal(damaged.code, 6);
-      if (engine === "leveldb") assert.match(damaged.out, /^region 3: a value is damaged: "b"\n.*remove-peer 3 /);
+      if (engine === "leveldb")
+        assert.match(
+          damaged.out,
+          /^store: table \d+\.ldb is damaged in 1 of its blocks\n.*\nregion 3: a value is damaged: "b"\n/,
+        );
       else
         assert.ok(
           damaged.out.startsWith(`store: its engine does not open (${join(files, name)}: bad frame`),

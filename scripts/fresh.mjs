@@ -12,6 +12,7 @@ import { ROOT } from "./setup.mjs";
 const GENERATORS = [
   { script: "proto/generate.mjs", output: "proto/gen" },
   { script: "resources/generate-api.mjs", output: "resources/src/api/gen" },
+  { script: "store/generate-worker.mjs", output: "store/src/env-node/scrub/gen" },
   { script: "charts/copy-crds.mjs", output: "charts/rhea/files/crds" },
   { script: "scripts/reference.mjs", output: "docs/reference" },
 ];

@@ -57,6 +57,7 @@ export function openKillableKv(killSwitch: KillSwitch, open: () => Promise<KvEng
     return {
       writeBufferBytes: kv.writeBufferBytes,
       reclaimer: kv.reclaimer,
+      failed: kv.failed,
       get: (key) => kv.get(key),
       prefetch: (keys, priority) => {
         const loading = kv.prefetch?.(keys, priority);

@@ -36,7 +36,7 @@ function groupsOf(context: Reporting, directory: string, { logDir }: LogOptions)
 function adviceOn({ subject }: Finding): string {
   switch (subject.kind) {
     case "store":
-      return "Do not start this store again. Replace it; its regions are copied from their other replicas. Keep the directory until they are.";
+      return "Replace this store; its regions are copied from their other replicas. Keep the directory until they are. If it has the last copy, save what is left: rheactl offline data export.";
     case "region":
       return `Start the store, then replace this replica: rheactl remove-peer ${subject.id} STORE. If it is the last copy, first save what is left: rheactl offline data export DIR region ${subject.id}.`;
     case "kept":

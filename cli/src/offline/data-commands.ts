@@ -73,12 +73,13 @@ export async function dataExport(
       warn(context, `region ${id}: ${intentCount} keys are in unfinished transactions, and keep their earlier values`);
     const unapplied = replica.kind === "region" ? await describeUnapplied(directory, replica) : undefined;
     if (unapplied !== undefined) warn(context, `region ${id}: ${unapplied}`);
-    if (snapshot !== undefined) {
-      await saveKeyspace(context, replica, snapshot);
-      return;
-    }
-    await exportRows(context, wireRows(replica));
-    refuseKeyspace(`${kind} ${id}`, replica.descriptor.start, replica.descriptor.end);
+    if (snapshot === undefined) {
+      await exportRows(context, wireRows(replica));
+      refuseKeyspace(`${kind} ${id}`, replica.descriptor.start, replica.descriptor.end);
+    } else await saveKeyspace(context, replica, snapshot);
+    if (replica.damage.length === 0) return;
+    const outcome = "exported what is left, but rows may be missing or outdated, and deleted ones may be back";
+    throw new RheaError("CORRUPTION", `${kind} ${id}: ${outcome}: ${replica.damage.join(", ")}`);
   });
 }
 

@@ -1,5 +1,6 @@
 /** Puts a PD member together from Node's environment. */
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type ConfigOf, type Logger, RheaError, VERSION, decodeLeniently } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeRng, nodeScheduler, type ProcessAuditLog } from "@rhea/common/env-node";
 import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
@@ -38,10 +39,16 @@ export async function startPd(
     env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
     plugins: await loadPlugins(config.plugins, logger),
     openKv: (directory) =>
-      openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20, onRepair: logRepair(logger) }),
+      openLevelKv({
+        directory,
+        cacheBytes: 8 << 20,
+        writeBufferBytes: 8 << 20,
+        onRepair: logRepair(logger),
+        scrub: { bytesPerSecond: 1 << 20, logger },
+      }),
     openStatus: (pd) =>
       startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, stats) }),
-    onFatal,
+    onFatal: (error) => onFatal(lostIfDamaged(error, config.dataDir)),
     onLogLevel,
     checkAuthorities: (pem, ofGuests) => {
       const caFile = config["tls.caFile"];
@@ -50,7 +57,16 @@ export async function startPd(
         ...ofGuests,
       ]);
     },
+  }).catch((error: unknown) => {
+    throw error instanceof RheaError ? lostIfDamaged(error, config.dataDir) : error;
   });
+}
+
+/** Damaged tables count as a lost disk, so that the operator replaces the member at once. */
+function lostIfDamaged(error: RheaError, dataDir: string): RheaError {
+  if (error.code !== "CORRUPTION" || error.details.file?.startsWith(join(dataDir, "data")) !== true) return error;
+  const advice = "remove this member and add an empty one, or rebuild PD if the others have no majority";
+  return new RheaError("DISK_LOST", `${error.message.split("; ")[0]}; ${advice}`, { cause: error });
 }
 
 /** Derives a member's configuration from `rhea-pd`'s settings. Throws INVALID_CONFIG. */

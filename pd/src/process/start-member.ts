@@ -146,6 +146,7 @@ async function lockDirectory(
   const { name, dataDir, clusterId, copyOf = [] } = config;
   // First of all: this takes the lock on the directory.
   const kv = closers.keep(await dependencies.openKv(`${dataDir}/data`));
+  kv.failed?.catch(dependencies.onFatal);
   const identityOptions = { disk, rng, directory: dataDir, name, clusterId, copyOf };
   const found = await openMemberIdentity({
     ...identityOptions,

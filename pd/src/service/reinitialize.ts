@@ -1,6 +1,6 @@
 /**
- * The BeginAnew RPC: a store whose disk was rolled back asks to reinitialize, empty and under a new id. PD allows it
- * once no region needs its data.
+ * The BeginAnew RPC: a store whose disk was rolled back or is damaged asks to reinitialize, empty and under a new id.
+ * PD allows it once no region needs its data.
  */
 import { RheaError } from "@rhea/common";
 import type { BeginAnewRequest, BeginAnewResponseInit } from "@rhea/proto";
@@ -39,7 +39,7 @@ export async function reinitializeStore(
       throw refusal(storeId, "the operator replaces stores in this cluster");
     const isRetired = known.diskLost && known.drainOrigin === DRAIN_ORIGIN;
     if (waitsFor !== "" || isRetired) return undefined;
-    coordinator.logger.log("warn", "store with a stale disk starts over under a new id", { storeId, name });
+    coordinator.logger.log("warn", "store with a stale or damaged disk starts over under a new id", { storeId, name });
     return retireStaleStore(cluster.regions.usage(storeId).regionIds.size);
   });
   if (waitsFor === undefined) throw refusal(storeId, "PD does not know it");

@@ -3,7 +3,7 @@
  * batch is synced. See docs/internals/storage-engine.md.
  */
 import { RheaError, type KeyRange } from "@rhea/common";
-import { maxOpenFiles, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { createYielder, nextTurn } from "../base/time-slices.js";
 import {
   LARGE_ROW_BYTES,
@@ -25,11 +25,11 @@ import { FlushPacer } from "./flush-pacer.js";
 import type { DatabaseBatch } from "./leveldb/batch.js";
 import type { Database } from "./leveldb/database.js";
 import { openError, writeError } from "./leveldb/errors.js";
-import { HeldFiles } from "./leveldb/held-files.js";
 import { openRepaired, type RepairListener } from "./leveldb/repair.js";
 import { prepareSpills } from "./leveldb/spill.js";
 import { GET_THREADS } from "./leveldb/threads.js";
 import { LevelReclaimer, type ReclaimerEnvironment } from "./reclaim/reclaimer.js";
+import { ScrubThread, type ScrubOptions } from "./scrub/scrub-thread.js";
 
 /** How to open a directory. Sizes in bytes. */
 export interface LevelKvOptions {
@@ -51,6 +51,8 @@ export interface LevelKvOptions {
   readonly compression?: boolean;
   /** Gets the progress of the repair, if release 0.1.0 was the last to open the directory. */
   readonly onRepair?: RepairListener | undefined;
+  /** How to verify the tables' checksums. Without it they are not verified, which suits only a scratch copy. */
+  readonly scrub?: ScrubOptions;
   /** Default: Node's. */
   readonly reclaimerEnv?: ReclaimerEnvironment;
 }
@@ -70,12 +72,10 @@ const LEVEL_0_TABLES = { behind: 8, full: 11 } as const;
  * the engine is behind.
  */
 const LEVEL_0_RECOUNT = { writeBufferRatio: 1 / 8, whileBehindMs: 250 } as const;
-/** Of the process's file descriptors. LevelDB takes up to a fifth, and the etcd port half. */
-const HELD_FILES_RATIO = 1 / 8;
 
 /**
- * Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open,
- * DISK_FAILED else.
+ * Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if its files are
+ * damaged, DISK_FAILED else.
  */
 export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   const { directory, cacheBytes = 64 * MIB } = options;
@@ -89,16 +89,18 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
     // rest.
     maxOpenFiles: 8_000,
   };
-  const database = await openRepaired(directory, tuning, options.onRepair);
+  const scrub = options.scrub && new ScrubThread(directory, options.scrub);
+  let database: Database | undefined;
   try {
-    return new LevelKv(
-      database,
-      options,
-      new RowCache(rowCacheBytes),
-      await prepareSpills(directory, options.undoMinFreeBytes ?? 0),
-    );
+    // First, because opening can start a compaction.
+    await scrub?.verifyAll();
+    database = await openRepaired(directory, tuning, options.onRepair);
+    scrub?.start();
+    const openSpill = await prepareSpills(directory, options.undoMinFreeBytes ?? 0);
+    return new LevelKv({ database, scrub, rows: new RowCache(rowCacheBytes), openSpill }, options);
   } catch (error) {
-    await database.close();
+    await database?.close();
+    await scrub?.close();
     throw openError(directory, error);
   }
 }
@@ -132,6 +134,13 @@ class LevelBatch implements KvBatch {
   }
 }
 
+interface LevelKvParts {
+  readonly database: Database;
+  readonly scrub: ScrubThread | undefined;
+  readonly rows: RowCache;
+  readonly openSpill: () => Promise<ScratchStore>;
+}
+
 class LevelKv implements KvEngine {
   readonly #database: Database;
   /**
@@ -140,15 +149,16 @@ class LevelKv implements KvEngine {
   readonly #rows: RowCache;
   readonly #undo: UndoLog;
   readonly #pacer: FlushPacer;
-  readonly #heldFiles: HeldFiles;
+  readonly #scrub: ScrubThread | undefined;
   readonly #prefetcher: Prefetcher;
   readonly writeBufferBytes: number;
   readonly reclaimer: LevelReclaimer;
+  readonly failed: Promise<void> | undefined;
   #writing: LevelBatch | undefined;
   /** The last count, with the time and the size of the log then. */
   #level0 = { tables: 0, atMs: 0, logBytes: Infinity };
 
-  constructor(database: Database, options: LevelKvOptions, rows: RowCache, openSpill: () => Promise<ScratchStore>) {
+  constructor({ database, scrub, rows, openSpill }: LevelKvParts, options: LevelKvOptions) {
     this.#database = database;
     this.#rows = rows;
     this.#undo = new UndoLog({
@@ -158,7 +168,8 @@ class LevelKv implements KvEngine {
       createYielder: () => createYielder(nodeClock, nodeScheduler),
     });
     this.#pacer = new FlushPacer(options.directory);
-    this.#heldFiles = new HeldFiles(options.directory, Math.floor(HELD_FILES_RATIO * (maxOpenFiles() ?? 0)));
+    this.#scrub = scrub;
+    this.failed = scrub?.failed;
     this.writeBufferBytes = options.writeBufferBytes ?? WRITE_BUFFER_BYTES;
     this.reclaimer = new LevelReclaimer({
       ...(options.reclaimerEnv ?? { clock: nodeClock, disk: nodeDisk, rng: nodeRng }),
@@ -244,13 +255,14 @@ class LevelKv implements KvEngine {
       await this.#database.compact(start, end, () => void this.#pacer.check());
     } finally {
       await this.#pacer.release();
-      await this.#heldFiles.refresh();
+      await this.#scrub?.releaseCompacted();
     }
   }
 
   async close(): Promise<void> {
     await this.reclaimer.close();
-    await Promise.all([this.#database.close(), this.#pacer.close(), this.#heldFiles.close()]);
+    await Promise.all([this.#database.close(), this.#pacer.close()]);
+    await this.#scrub?.close();
     this.#rows.clear();
     await this.#undo.close();
   }

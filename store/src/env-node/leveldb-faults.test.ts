@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
 import { nodeDisk } from "@rhea/common/env-node";
 import { folderPerTest } from "@rhea/testkit";
-import { inSlices, type KvEngine, type KvEntry } from "../kv/engine.js";
+import type { KvEngine } from "../kv/engine.js";
 import { writeRows } from "../testing/kv-rows.js";
 import { openLevelKv, type LevelKvOptions } from "./leveldb-engine.js";
 import { newestFile } from "./leveldb/files.js";
@@ -136,27 +136,4 @@ describe("leveldb engine under faults", () => {
       );
     });
   }
-
-  it("reports an undecodable block to a get and at the end of a scan, but not to a scan that stops early", async () => {
-    await open();
-    const batch = engine.batch();
-    for (const key of "abcdef") batch.put(key, Buffer.alloc(5_000, key));
-    await engine.write(batch);
-    await engine.reclaim("", "");
-    await engine.close();
-    // Each row fills a compressed block, and the first byte of the table is in the length of the first.
-    const bytes = readFileSync(pathOf(/\.ldb$/));
-    bytes.writeUInt8(bytes.readUInt8(0) ^ 1);
-    writeFileSync(pathOf(/\.ldb$/), bytes);
-    await open();
-    assert.throws(() => engine.get("a"), { code: "CORRUPTION" });
-    const rows: KvEntry[] = [];
-    await assert.rejects(
-      async () => {
-        for await (const slice of inSlices(engine.iterate({ start: "", end: "" }), 2)) rows.push(...slice);
-      },
-      { code: "CORRUPTION" },
-    );
-    assert.equal(rows[0]?.key, "b", "docs/limitations.md states this limit");
-  });
 });

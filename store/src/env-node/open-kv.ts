@@ -1,10 +1,11 @@
 import { getHeapStatistics } from "node:v8";
+import type { Logger } from "@rhea/common";
 import { nodeDisk, nodeRng } from "@rhea/common/env-node";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import type { StoreConfig } from "../process/config.js";
 import { openLevelKv } from "./leveldb-engine.js";
-import type { RepairListener } from "./leveldb/repair.js";
+import { logRepair } from "./leveldb/repair-log.js";
 import { memoryLockOf } from "./stopped-store.js";
 
 /** Like the other memory budgets it follows the heap limit, which the operator derives from the pod's memory. */
@@ -20,7 +21,8 @@ const withJitter = (bytes: number): number => bytes - nodeRng.int(Math.floor(byt
 export async function openStoreKv(
   config: StoreConfig,
   directory: string,
-  onRepair?: RepairListener,
+  logger: Logger,
+  onPhase?: (phase: string) => void,
 ): Promise<KvEngine> {
   if (config.engine === "leveldb") {
     const { totalBytes } = await nodeDisk.space(config.dataDir);
@@ -35,7 +37,8 @@ export async function openStoreKv(
       compression: config["leveldb.compression"],
       // Snapshots give way before the store refuses writes.
       undoMinFreeBytes: 1.25 * config["disk.reserveBytes"],
-      onRepair,
+      onRepair: logRepair(logger, onPhase),
+      scrub: { bytesPerSecond: config["leveldb.scrubRateBytes"], logger, onPhase },
     });
   }
   // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.

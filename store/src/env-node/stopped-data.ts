@@ -22,6 +22,7 @@ import { readRegions, type LoggedGroup } from "../inspect/stopped-regions.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
 import { FilteredKv } from "../tombstones/filtered-kv.js";
 import { openLevelKv } from "./leveldb-engine.js";
+import { salvageTables } from "./scrub/salvage.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
 /** One replica's data in a stopped store. */
@@ -38,6 +39,8 @@ export interface StoppedReplica {
   readonly bytes: number;
   /** False where the engine has lost a batch, which may have held rows of this replica. */
   readonly isWhole: boolean;
+  /** Describes damaged files of the engine. Any row may then be missing or outdated. */
+  readonly damage: readonly string[];
   /** Keys locked by unfinished transactions, whose writes `rows` lacks. Not counted for retained data. */
   readonly intentCount?: number;
   readonly rows: () => AsyncGenerator<RetainedRow[]>;
@@ -54,8 +57,8 @@ export function withStoppedData<T>(
   storeDirectory: string,
   run: (replicas: readonly StoppedReplica[]) => Promise<T>,
 ): Promise<T> {
-  return withStoppedEngine(storeDirectory, async (kv) =>
-    run(await listReplicas(await FilteredKv.open(kv), `${storeDirectory}/data/kept`)),
+  return withStoppedEngine(storeDirectory, async (kv, damage) =>
+    run(await listReplicas(await FilteredKv.open(kv), `${storeDirectory}/data/kept`, damage)),
   );
 }
 
@@ -70,9 +73,11 @@ export async function checkStoppedData(storeDirectory: string, readGroups: ReadG
   const retainedDirectory = `${storeDirectory}/data/kept`;
   const findings = new Findings();
   try {
-    return await withStoppedEngine(storeDirectory, async (kv) =>
-      checkData({ kv, disk: nodeDisk, retainedDirectory, groups: await readGroups() }),
-    );
+    return await withStoppedEngine(storeDirectory, async (kv, damage) => {
+      for (const what of damage) findings.add({ kind: "store" }, what);
+      const check = await checkData({ kv, disk: nodeDisk, retainedDirectory, groups: await readGroups() });
+      return { ...check, findings: [...findings.list(), ...check.findings] };
+    });
   } catch (error) {
     if (RheaError.from(error).code !== "CORRUPTION") throw error;
     findings.add({ kind: "store" }, `its engine does not open (${reasonOf(error)})`);
@@ -93,13 +98,17 @@ export function listStoppedRegions(storeDirectory: string, readGroups: ReadGroup
   }));
 }
 
-async function withStoppedEngine<T>(storeDirectory: string, run: (kv: KvEngine) => Promise<T>): Promise<T> {
+async function withStoppedEngine<T>(
+  storeDirectory: string,
+  run: (kv: KvEngine, damage: readonly string[]) => Promise<T>,
+): Promise<T> {
   const lock = await lockStoppedStore(storeDirectory);
   const scratch = await mkdtemp(join(tmpdir(), "rhea-offline-"));
   let kv: KvEngine | undefined;
   try {
-    kv = await openCopy(storeDirectory, scratch);
-    return await run(kv);
+    const copy = await openCopy(storeDirectory, scratch);
+    kv = copy.kv;
+    return await run(kv, copy.damage);
   } finally {
     await kv?.close();
     await rm(scratch, { recursive: true, force: true });
@@ -107,7 +116,7 @@ async function withStoppedEngine<T>(storeDirectory: string, run: (kv: KvEngine) 
   }
 }
 
-async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngine> {
+async function openCopy(storeDirectory: string, scratch: string): Promise<{ kv: KvEngine; damage: string[] }> {
   for (const engine of ["leveldb", "memory"]) {
     const directory = resolve(storeDirectory, "data", engine);
     if (!existsSync(directory)) continue;
@@ -118,13 +127,15 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
       else if (!/^(LOCK|LOG.*)$/.test(name) && !entry.isDirectory())
         copyFileSync(join(directory, name), join(scratch, name));
     }
+    const damage = salvageTables(scratch);
     const opening =
       engine === "memory" ? openMemoryKv({ disk: nodeDisk, directory: scratch }) : openLevelKv({ directory: scratch });
-    return opening.catch((cause: unknown) => {
+    const kv = await opening.catch((cause: unknown) => {
       // Name the real directory in the error, because the scratch copy is about to be deleted.
       const { code, message } = RheaError.from(cause);
       throw new RheaError(code, message.replaceAll(scratch, directory), { cause });
     });
+    return { kv, damage };
   }
   throw new RheaError(
     "NOT_FOUND",
@@ -132,7 +143,11 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
   );
 }
 
-async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<StoppedReplica[]> {
+async function listReplicas(
+  kv: KvEngine,
+  retainedDirectory: string,
+  damage: readonly string[],
+): Promise<StoppedReplica[]> {
   const rowsHere = (descriptor: RegionDescriptor, timestamp: number) => () =>
     rowsInEngine(kv.snapshot(), descriptor, timestamp);
   // A damaged marker must not keep anybody from saving what is left.
@@ -148,6 +163,7 @@ async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<St
       peerId,
       descriptor,
       isWhole,
+      damage,
       intentCount: intents?.holders.size ?? 0,
       appliedIndex: applied.index,
       bytes: applied.approximateSize,
@@ -163,6 +179,7 @@ async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<St
       appliedIndex: applied.index,
       bytes: applied.approximateSize,
       isWhole: isWhole || place !== "engine",
+      damage: place === "engine" ? damage : [],
       rows:
         place === "engine"
           ? rowsHere(descriptor, applied.timestamp)

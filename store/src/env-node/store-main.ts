@@ -27,7 +27,6 @@ import { superviseStore } from "../process/supervise.js";
 import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { keepHeapSmall } from "./gc-tuning.js";
-import { logRepair } from "./leveldb/repair-log.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
 import { processUsage } from "./process-usage.js";
@@ -76,7 +75,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     bcrypt: bcryptInWorker(),
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,
-    openKv: (directory) => ballast.during(() => openStoreKv(config, directory, logRepair(logger, onPhase))),
+    openKv: (directory) => ballast.during(() => openStoreKv(config, directory, logger, onPhase)),
     openEtcdPort: etcdPortOf(config, logger, audit),
     onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
     onPhase,

@@ -100,6 +100,11 @@ export interface KvEngine {
   readonly writeBufferBytes?: number | undefined;
   /** An engine that drops dead rows by itself has none. */
   readonly reclaimer?: Reclaimer | undefined;
+  /**
+   * Rejects with CORRUPTION when the engine finds that its files are damaged. Its owner must then stop at once, because
+   * any read may be wrong. An engine that reads its files only when it opens lacks it.
+   */
+  readonly failed?: Promise<void> | undefined;
   /** Reads a key, blocking. Callers must not change the result. */
   get(key: string): Buffer | undefined;
   /**

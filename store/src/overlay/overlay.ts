@@ -428,7 +428,7 @@ export class Overlay {
   #fail(error: unknown, flushes: readonly { reject: (error: RheaError) => void }[]): void {
     const cause = RheaError.from(error);
     this.#failure =
-      cause.code === "DISK_FAILED"
+      cause.code === "DISK_FAILED" || cause.code === "CORRUPTION"
         ? cause
         : new RheaError("DISK_FAILED", `the key-value engine failed: ${cause.message}; the process must stop`, {
             cause,

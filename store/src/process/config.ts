@@ -1,5 +1,6 @@
 /** Every configuration key of `rhea-store`. One name in YAML, flag and environment. */
-import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigOf } from "@rhea/common";
+import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigOf, type Disk } from "@rhea/common";
+import type { IdentityDirectories } from "@rhea/raft";
 
 /** The schema for `loadConfig`. */
 export const STORE_CONFIG = {
@@ -137,6 +138,12 @@ export const STORE_CONFIG = {
     min: 0,
     doc: "bytes of cache, three quarters for rows and the rest for LevelDB's blocks; default: 1/16 of the heap limit, at least 32 MiB",
   },
+  "leveldb.scrubRateBytes": {
+    type: "integer",
+    default: 4_194_304,
+    min: 65_536,
+    doc: "bytes of tables whose checksums are verified each second",
+  },
   "leveldb.writeBufferBytes": {
     type: "integer",
     default: 33_554_432,
@@ -165,3 +172,7 @@ export type StoreConfig = ConfigOf<typeof STORE_CONFIG>;
 
 /** Holds a store's identity, and its engine in a folder of the engine's name. */
 export const dataDirectoryOf = (dataDir: string): string => `${dataDir}/data`;
+
+export function directoriesOf({ dataDir, logDir }: StoreConfig, disk: Disk): IdentityDirectories {
+  return { disk, dataDirectory: dataDirectoryOf(dataDir), logDirectory: logDir ?? `${dataDir}/log` };
+}

@@ -32,6 +32,7 @@ describe("a store that was refused as an older image", () => {
       isPinned: false,
       store: { storeId: 5, name: "a" },
       refusal,
+      disk: "stale",
       isStopped,
       pd: ["pd:1"],
       onPhase: (phase) => phases.push(phase),

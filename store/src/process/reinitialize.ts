@@ -1,6 +1,6 @@
 /**
- * Handles a stale disk, such as a restored volume snapshot: asks PD for permission to reinitialize as an empty store
- * with a new id.
+ * Handles a stale disk, such as a restored volume snapshot, or a damaged one: asks PD for permission to reinitialize as
+ * an empty store with a new id.
  *
  * A stale disk may have forgotten votes and log entries, so its store must not rejoin under its old ID. It may also
  * hold the last copy of a region, so nothing is moved until PD confirms that the data is no longer needed.
@@ -31,16 +31,20 @@ export async function reinitialize(options: {
   readonly isPinned: boolean;
   readonly store: StoreInit;
   readonly refusal: RheaError;
+  readonly disk: "stale" | "damaged";
   readonly isStopped: () => boolean;
+  /** Gets what PD is waiting for, once a second. May throw to give up. */
+  readonly onWaiting?: (why: string) => void;
   readonly onPhase: (phase: string) => void;
 }): Promise<boolean> {
-  const { env, directories, identity, isPinned, store, refusal, isStopped, onPhase } = options;
+  const { env, directories, identity, isPinned, store, refusal, disk, isStopped, onPhase } = options;
   const pd = new PdChannel({ ...env, addresses: options.pd });
   const logger = rateLimitedLogger(env.logger, env.clock);
   const { storeId = 0, name } = store;
   const wait = async (why: string): Promise<void> => {
-    onPhase(`its disk is stale (${refusal.message}); it starts over as soon as its data is no longer needed: ${why}`);
-    logger.log("warn", "this disk is stale: waiting until its data is no longer needed, or for `rheactl recover`", {
+    options.onWaiting?.(why);
+    onPhase(`its disk is ${disk} (${refusal.message}); it starts over as soon as its data is no longer needed: ${why}`);
+    logger.log("warn", `this disk is ${disk}: waiting until its data is no longer needed, or for \`rheactl recover\``, {
       storeId,
       name,
       why,
@@ -56,7 +60,7 @@ export async function reinitialize(options: {
       }
       if (isStopped()) break;
       await setAside(directories, identity, isPinned);
-      logger.log("warn", "set the stale disk's data aside: starting over", {
+      logger.log("warn", `set the ${disk} disk's data aside: starting over`, {
         storeId,
         name,
         ...(isPinned

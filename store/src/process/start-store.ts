@@ -44,7 +44,7 @@ import { UserCache } from "../pd-client/user-cache.js";
 import { readMarker } from "../recovery/marker.js";
 import { ISOLATED, openRecoveryPort } from "./recovery-port.js";
 import { RecoveryService } from "../recovery/recovery-service.js";
-import { dataDirectoryOf, type StoreConfig } from "./config.js";
+import { directoriesOf, type StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
 import { deleteStaleDataLater, finishSettingAside, removeProgressFile } from "./stale-data.js";
 import { serveEtcd, type OpenEtcdPort, type ServedEtcd } from "./etcd-port.js";
@@ -132,8 +132,8 @@ const PLACE_MS = 3_000;
 export async function startStore(config: StoreConfig, dependencies: StoreDependencies): Promise<RunningStore> {
   const { env, fakePd, onPhase } = dependencies;
   const { disk, scheduler, logger } = env;
-  const dataDirectory = dataDirectoryOf(config.dataDir);
-  const directories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
+  const directories = directoriesOf(config, disk);
+  const { dataDirectory } = directories;
   if (fakePd === undefined && config.pd.length === 0)
     throw new RheaError("INVALID_CONFIG", "neither pd (addresses of PD's members) nor fakePd (a file) is configured");
   const replaces = await prepareDirectories(config, directories);
@@ -141,7 +141,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
   const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
   const pd = fakePd === undefined ? new PdChannel({ ...env, addresses: config.pd }) : undefined;
   return withClosers(async (closers) => {
-    closers.keep(kv);
+    closers.keep(kv).failed?.catch(dependencies.onFatal);
     closers.add(() => pd?.close());
     const claimed = await claim(config, dependencies, directories, kv, pd, replaces);
     const { identity } = claimed;

@@ -1,11 +1,12 @@
 /**
  * Runs a store until shutdown. It restarts the store within the process when its disk is rejected as stale
- * (STALE_IDENTITY), and when it enters or leaves recovery mode. The old instance has released its directories and
- * ports, and finished its recovery calls, before the next one starts.
+ * (STALE_IDENTITY) or is damaged, and when it enters or leaves recovery mode. The old instance has released its
+ * directories and ports, and finished its recovery calls, before the next one starts.
  */
 import { RheaError } from "@rhea/common";
 import { openRecoveryPort } from "./recovery-port.js";
 import { reinitialize } from "./reinitialize.js";
+import { isEngineDamage, replaceDamaged } from "./replace-damaged.js";
 import type { StoreConfig } from "./config.js";
 import { startStore, type RunningStore, type StoreDependencies } from "./start-store.js";
 
@@ -17,13 +18,15 @@ interface SupervisorDependencies extends Omit<StoreDependencies, "onRestart"> {
 }
 
 /**
- * Resolves after an orderly shutdown. Throws what `startStore` throws, and STALE_IDENTITY if somebody else must replace
- * the store.
+ * Resolves after an orderly shutdown. Throws what `startStore` throws, and STALE_IDENTITY or DISK_LOST if somebody else
+ * must replace the store.
  */
 export async function superviseStore(initial: StoreConfig, dependencies: SupervisorDependencies): Promise<void> {
-  const { env, shutdown, fakePd, onRunning, onFatal } = dependencies;
+  const { env, shutdown, fakePd, onRunning, onFatal, onPhase = () => undefined } = dependencies;
   const signal = { isStopped: false };
   void shutdown.then(() => (signal.isStopped = true));
+  const isStopped = (): boolean => signal.isStopped;
+  const isDamage = (error: RheaError): boolean => fakePd === undefined && isEngineDamage(error, initial);
   for (let config = initial; !signal.isStopped;) {
     let finish: (refusal: RheaError | undefined) => void = () => undefined;
     const ended = new Promise<RheaError | undefined>((resolve) => (finish = resolve));
@@ -31,12 +34,20 @@ export async function superviseStore(initial: StoreConfig, dependencies: Supervi
       ...dependencies,
       ...(fakePd === undefined && {
         onRestart: () => finish(undefined),
-        onFatal: (error: RheaError) => (error.code === "STALE_IDENTITY" ? finish(error) : onFatal(error)),
+        onFatal: (error: RheaError) =>
+          error.code === "STALE_IDENTITY" || isDamage(error) ? finish(error) : onFatal(error),
       }),
+    }).catch((error: unknown) => {
+      if (error instanceof RheaError && isDamage(error)) return error;
+      throw error;
     });
     const store = await Promise.race([starting, shutdown.then(() => undefined)]);
     // Stopped while it waited for PD at its first start: there is nothing yet that would have to be closed in order.
     if (store === undefined) return;
+    if (store instanceof RheaError) {
+      await replaceDamaged(store, config, { env, isStopped, onPhase });
+      continue;
+    }
     onRunning(store);
     const end = await Promise.race([shutdown, ended]);
     if (typeof end === "string") {
@@ -45,8 +56,12 @@ export async function superviseStore(initial: StoreConfig, dependencies: Supervi
     }
     onRunning(undefined);
     config = withBoundPorts(config, store);
-    if (end instanceof RheaError) await waitAsRejected(config, dependencies, store, end, () => signal.isStopped);
-    else await store.abandon();
+    if (end === undefined) await store.abandon();
+    else if (isDamage(end)) {
+      // The last flush fails if a compaction has met the damage.
+      await store.abandon().catch((error: unknown) => env.logger.log("warn", `while stopping: ${String(error)}`));
+      await replaceDamaged(end, config, { env, isStopped, onPhase });
+    } else await waitAsRejected(config, dependencies, store, end, isStopped);
     await store.recovery.idle();
   }
 }
@@ -66,7 +81,7 @@ async function waitAsRejected(
   const port = await openRecoveryPort(config, env, store, "has a stale disk");
   try {
     const who = { pd: config.pd, directories, identity, isPinned, store: registered, refusal };
-    await reinitialize({ env, ...who, isStopped: () => isStopped() || recovery.isRestarting, onPhase });
+    await reinitialize({ env, ...who, disk: "stale", isStopped: () => isStopped() || recovery.isRestarting, onPhase });
   } catch (error) {
     // A recovery that began meanwhile overrides the refusal.
     if (!recovery.isRestarting) throw error;

@@ -47,8 +47,9 @@ export function readError(directory: string, error: unknown): RheaError {
   });
 }
 
-/** `what` completes "could not". */
+/** `what` completes "could not". A write also reports that a compaction has met a damaged block. */
 export function writeError(directory: string, what: string, error: unknown): RheaError {
+  if (codeOf(error) === "LEVEL_CORRUPTION") return damagedError(directory, messageOf(error), error);
   return new RheaError("DISK_FAILED", `${directory}: could not ${what}: ${messageOf(error)}; the process must stop`, {
     cause: error,
   });

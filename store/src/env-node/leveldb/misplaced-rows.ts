@@ -7,7 +7,8 @@
  * version meets and replaces all the others.
  */
 import { join } from "node:path";
-import { readTable, type TableRow, type TableScan } from "./table-reader.js";
+import { tableName, type TableRow } from "./table-format.js";
+import { readTable, type TableScan } from "./table-reader.js";
 
 export interface Table {
   readonly level: number;
@@ -26,8 +27,6 @@ export function parseTables(description: string): Table[] {
   return tables;
 }
 
-export const tableName = ({ fileNumber }: Table): string => `${String(fileNumber).padStart(6, "0")}.ldb`;
-
 /** A scan of tables that do not overlap. */
 class Run {
   readonly #rows: Generator<TableRow, undefined>;
@@ -41,7 +40,8 @@ class Run {
       scan.onDamaged(path);
     };
     this.#rows = (function* (): Generator<TableRow, undefined> {
-      for (const table of tables) yield* readTable(join(directory, tableName(table)), { ...scan, onDamaged });
+      for (const table of tables)
+        yield* readTable(join(directory, tableName(table.fileNumber)), { ...scan, onDamaged });
     })();
   }
 

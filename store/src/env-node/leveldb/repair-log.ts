@@ -4,7 +4,7 @@ import type { RepairListener } from "./repair.js";
 
 /** Logs the progress of a repair, and passes it on as a startup phase. */
 export function logRepair(logger: Logger, onPhase?: (phase: string) => void): RepairListener {
-  return ({ doneRatio, tableBytes, repairedKeys, damagedTables }) => {
+  return ({ doneRatio, tableBytes, repairedKeys }) => {
     if (doneRatio < 1) {
       const phase = `${OPENING_PHASES.check} for stale rows: ${Math.floor(100 * doneRatio)}%`;
       onPhase?.(phase);
@@ -12,7 +12,5 @@ export function logRepair(logger: Logger, onPhase?: (phase: string) => void): Re
       return;
     }
     logger.log(repairedKeys > 0 ? "warn" : "info", "checked its data for stale rows", { tableBytes, repairedKeys });
-    for (const file of damagedTables)
-      logger.log("error", "a table is damaged, and a part of it was not checked: run rheactl verify", { file });
   };
 }

@@ -10,7 +10,8 @@ import { nodeDisk } from "@rhea/common/env-node";
 import type { KvIterator } from "../../kv/engine.js";
 import type { Database } from "./database.js";
 import { readIfPresent } from "./files.js";
-import { parseTables, tableName, type Table } from "./misplaced-rows.js";
+import { parseTables, type Table } from "./misplaced-rows.js";
+import { tableName } from "./table-format.js";
 
 const LINK_DIRECTORY = "repair";
 /** LevelDB's listing of the linked tables. It is written last. */
@@ -47,7 +48,8 @@ export async function openRepairSource(database: Database, isResumed: boolean): 
     await removeLinks();
     try {
       await mkdir(links);
-      for (const name of tables.map(tableName)) await link(join(database.directory, name), join(links, name));
+      for (const name of tables.map(({ fileNumber }) => tableName(fileNumber)))
+        await link(join(database.directory, name), join(links, name));
       await nodeDisk.syncDir(links);
       await replaceFile(nodeDisk, links, LISTING, Buffer.from(listing));
     } catch {

@@ -104,17 +104,14 @@ describe("repairing a LevelDB of release 0.1.0", () => {
       if (isOfOld)
         writeFileSync(join(directory(), name), bytes.fill(1, bytes.indexOf("old") - 2, bytes.indexOf("old") - 1));
     }
-    const { values, reports } = await openOnce();
-    assert.deepEqual([values, reports.at(-1)?.damagedTables.length], [RIGHT, 1]);
+    assert.deepEqual((await openOnce()).values, RIGHT);
   });
 
-  it("names a damaged table, and repairs the others", async () => {
+  it("skips a damaged table, and repairs the others", async () => {
     const tables = readdirSync(directory()).filter((name) => name.endsWith(".ldb"));
     const path = tables.map((name) => join(directory(), name)).find((one) => readFileSync(one).includes("h0")) ?? "";
     writeFileSync(path, readFileSync(path).fill(0, statSync(path).size - 8));
-    const reports: RepairProgress[] = [];
-    const engine = await openLevelKv({ directory: directory(), onRepair: (progress) => reports.push(progress) });
-    assert.deepEqual(reports.at(-1)?.damagedTables, [path]);
+    const engine = await openLevelKv({ directory: directory() });
     assert.equal(engine.get(FAULTY_KEYS.staleOverwritten)?.toString(), "new");
     await engine.close();
   });

@@ -5,7 +5,6 @@
  * The repair changes no key's latest value and needs no copy of the data, so it can be interrupted at any step, and
  * the next start continues it. Compacting would not do instead: it can drop a tombstone and keep the value below it.
  */
-import { basename, join } from "node:path";
 import { fromLatin1, replaceFile } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { createYielder } from "../../base/time-slices.js";
@@ -14,7 +13,7 @@ import { openError } from "./errors.js";
 import { readIfPresent } from "./files.js";
 import { checkKeys } from "./misplaced-rows.js";
 import { openRepairSource } from "./repair-source.js";
-import type { TableRow } from "./table-reader.js";
+import type { TableRow } from "./table-format.js";
 
 /**
  * A copy of CURRENT, followed during a repair by ">" and the key at which it continues. Every open changes CURRENT, so
@@ -31,8 +30,6 @@ export interface RepairProgress {
   readonly tableBytes: number;
   /** The keys that this process has written again. */
   readonly repairedKeys: number;
-  /** The paths of tables with damaged blocks, whose keys were skipped. */
-  readonly damagedTables: readonly string[];
 }
 
 /** Called when a repair begins, every five seconds, and when it ends. */
@@ -73,18 +70,14 @@ async function repair(database: Database, fromKey: string, onRepair?: RepairList
   const source = await openRepairSource(database, fromKey !== "");
   const { tables } = source;
   const tableBytes = tables.reduce((sum, { bytes }) => sum + bytes, 0);
-  const damaged = new Set<string>();
   let [passedBytes, keys, repairedKeys, reportedMs] = [0, 0, 0, -Infinity];
   const report = (doneRatio: number): void => {
     reportedMs = nodeClock.monotonicMs();
-    onRepair?.({ doneRatio, tableBytes, repairedKeys, damagedTables: [...damaged] });
+    onRepair?.({ doneRatio, tableBytes, repairedKeys });
   };
   const onBlock = (bytes: number): void => void (passedBytes += bytes);
-  const scan = {
-    fromKey,
-    onBlock,
-    onDamaged: (path: string): void => void damaged.add(join(directory, basename(path))),
-  };
+  // Only the offline tools open damaged tables, and they report them.
+  const scan = { fromKey, onBlock, onDamaged: (): void => undefined };
   const maybeYield = createYielder(nodeClock, nodeScheduler);
   try {
     if (tables.every(({ level }) => level === 0)) return; // no compaction has written any of them

@@ -7,7 +7,8 @@
 import { join } from "node:path";
 import { isInRange, type KeyRange, type Rng } from "@rhea/common";
 import type { Database } from "../leveldb/database.js";
-import { parseTables, tableName, type Table } from "../leveldb/misplaced-rows.js";
+import { parseTables, type Table } from "../leveldb/misplaced-rows.js";
+import { tableName } from "../leveldb/table-format.js";
 import { sampleTable } from "../leveldb/table-reader.js";
 
 /** One version of a key, which stands for `rows` similar ones that take `bytes` in tables. */
@@ -135,7 +136,7 @@ export class RowSamples {
     const offsets: number[] = [];
     for (let offset = this.#rng.int(bytes); offset < table.bytes; offset += bytes) offsets.push(offset);
     if (offsets.length === 0) return;
-    const path = join(this.#database.directory, tableName(table));
+    const path = join(this.#database.directory, tableName(table.fileNumber));
     for await (const { key, value, storedBytes } of sampleTable(path, offsets)) {
       // Added before the read, so that it misses no write.
       const weight = { bytes, rows: bytes / storedBytes };

@@ -1,0 +1,53 @@
+/**
+ * Replaces a store whose key-value engine is damaged. All its regions share the engine's tables, and a damaged block
+ * can hide or misplace any key, so none of its replicas can be trusted. Like a store with a stale disk, it starts over
+ * empty once PD confirms that its regions have a quorum without it.
+ */
+import { RheaError } from "@rhea/common";
+import { readIdentity } from "@rhea/raft";
+import { dataDirectoryOf, directoriesOf, type StoreConfig } from "./config.js";
+import { reinitialize } from "./reinitialize.js";
+
+/** Enough for elections, and for a restarted PD to hear from its stores. */
+const CONSENT_MS = 30_000;
+
+export function isEngineDamage({ code, details }: RheaError, config: StoreConfig): boolean {
+  const engineDirectory = `${dataDirectoryOf(config.dataDir)}/${config.engine}`;
+  return code === "CORRUPTION" && details.file?.startsWith(engineDirectory) === true;
+}
+
+/**
+ * Resolves when the data is set aside, or the store is stopped. Otherwise the data stays as it is, and this throws:
+ * CORRUPTION if it may be the last copy, DISK_LOST if somebody else has to replace the store.
+ */
+export async function replaceDamaged(
+  damage: RheaError,
+  config: StoreConfig,
+  options: Pick<Parameters<typeof reinitialize>[0], "env" | "isStopped" | "onPhase">,
+): Promise<void> {
+  const { env, isStopped } = options;
+  const directories = directoriesOf(config, env.disk);
+  const identity = (await readIdentity(directories))?.data;
+  if (identity?.name !== config.name || identity.clusterId !== (config.clusterId ?? identity.clusterId)) throw damage;
+  const [finding = ""] = damage.message.split("; ");
+  env.logger.log("error", `${finding}: this store serves no more`, { code: damage.code });
+  const { storeId, name, uuid } = identity;
+  const endMs = env.clock.monotonicMs() + CONSENT_MS;
+  await reinitialize({
+    ...options,
+    pd: config.pd,
+    directories,
+    identity,
+    isPinned: false,
+    store: { storeId, name, uuid: Buffer.from(uuid, "hex") },
+    refusal: new RheaError("DISK_LOST", damage.message, { cause: damage }),
+    disk: "damaged",
+    isStopped,
+    onWaiting: (why) => {
+      if (env.clock.monotonicMs() < endMs) return;
+      const advice = "start PD and the other stores, or see docs/operating/recovery.md#handle-a-damaged-disk";
+      const message = `${finding}; the data is kept, because it may be the last copy (${why}): ${advice}`;
+      throw new RheaError("CORRUPTION", message, { cause: damage, details: damage.details });
+    },
+  });
+}

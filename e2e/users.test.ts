@@ -1,8 +1,11 @@
 /** Teams share a cluster of real processes: each reaches its own prefixes, and nothing else. */
 import assert from "node:assert/strict";
 import type { RheaClient } from "@rhea/client";
+import { callOnce } from "@rhea/common";
+import { KvMethods } from "@rhea/proto";
+import { grpcNet } from "@rhea/rpc";
 import { metricsOf } from "./harness/probes.js";
-import { killAll } from "./harness/process.js";
+import { killAll, until } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const DENIED = { code: "PERMISSION_DENIED" };
@@ -94,5 +97,50 @@ describe("users of a cluster", function () {
     assert.match(metrics, /^rhea_store_tenant_weight\{kind="user",tenant="eve"\} 2$/m);
     await cluster.start([PD]);
     assert.equal((await root.admin.clusterInfo()).config?.users?.list[0]?.name, "eve");
+  });
+});
+
+describe("a user's routes", function () {
+  this.timeout(120_000);
+  const cluster = new TlsCluster();
+  after(() => cluster.close());
+
+  it("name no key outside its grants, and lead to every key that it is granted later", async () => {
+    const root = await cluster.open();
+    const grant = async (marker: string, ...prefixes: string[]) => {
+      const grants = prefixes.map((prefix) => ({ prefix, access: "write" }));
+      await root.admin.setClusterConfig({ users: { list: ["kim", marker].map((name) => ({ name, grants })) } });
+      await cluster.untilKnown(marker);
+    };
+    await grant("first", "own/");
+    const kim = await cluster.connect("client", "kim");
+    const keys = ["login/a", "login/hidden-15", "login/z", "own/a", "own/z", "secret/a", "secret/z"];
+    await root.putAll(keys.map((key) => ({ key, value: "1" })));
+    const keysOf = async (prefix: string) =>
+      (await kim.scan({ prefix, consistent: false })).map(({ key }) => key.toString());
+    await keysOf("own/");
+    const splitKey = ["login/hidden-1", "login/hidden-2", "own/m", "secret/hidden-3"];
+    const regionId = (await root.admin.regions()).routes[0]?.region?.regionId ?? 0;
+    await root.admin.addOperation({ kind: "split", regionId, splitKey });
+    await until("the split", async () => (await root.admin.regions()).routes.length > splitKey.length);
+
+    assert.deepEqual(await keysOf("own/"), ["own/a", "own/z"]);
+    for (const team of ["login", "secret"])
+      for (const call of [...READS, ...WRITES]) await assert.rejects(call(kim, team), DENIED, String(call));
+    const net = grpcNet({ tls: await cluster.certificate("client", "kim") });
+    const fromStore = (key: string) =>
+      callOnce(net, cluster.address(STORES[0] ?? ""), KvMethods.Routes, { startKey: Buffer.from(key) }, 30_000);
+    const responses = await Promise.all([kim.admin.regions(), fromStore(""), fromStore("login/z")]);
+    const regions = responses.flatMap(({ routes }) => routes.flatMap(({ region }) => region ?? []));
+    const bounds = new Set(regions.flatMap(({ startKey, endKey }) => [String(startKey), String(endKey)]));
+    assert.deepEqual([...bounds].sort(), ["", "\0\0", "own/", "own/m", "own0"]);
+
+    await grant("second", "own/", "login/", "secret/");
+    const found = [await keysOf("login/"), await keysOf("own/"), await keysOf("secret/")].flat();
+    // The refused writes above may have been applied to own/.
+    assert.deepEqual(
+      found.filter((key) => keys.includes(key)),
+      keys,
+    );
   });
 });

@@ -64,6 +64,7 @@ export {
   type Nesting,
   requestParts,
 } from "./request-parts.js";
+export { RouteMask, isPlaceholder } from "./route-mask.js";
 export { ROW_KINDS, rowPrefixes, type RestoredKind, type RowPrefix } from "./row-kinds.js";
 export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.js";
 export { toBytes } from "./to-bytes.js";

@@ -43,7 +43,8 @@ export class RangeCache {
     const known = this.#byId.get(route.regionId);
     if (known !== undefined) {
       if (isNewer(known, route)) return false;
-      if (!isNewer(route, known)) return true;
+      // A user's routes are narrowed to its grants, so they can grow within one epoch.
+      if (!isNewer(route, known) && coversRange(known, route.start, route.end)) return true;
     }
     const overlaps = this.#overlaps(route);
     for (const other of overlaps) {

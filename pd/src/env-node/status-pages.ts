@@ -43,6 +43,8 @@ function describeCluster(coordinator: Coordinator | undefined): unknown {
   if (coordinator === undefined) return { isLeader: false };
   const { cluster, operations } = coordinator;
   const nowMs = coordinator.nowMs();
+  // The page needs no certificate, and a grant's prefix may be a whole key.
+  const { users: _users, revocations: _revocations, ...settings } = cluster.settings;
   return {
     isLeader: true,
     clusterId: coordinator.clusterId,
@@ -50,7 +52,7 @@ function describeCluster(coordinator: Coordinator | undefined): unknown {
     ...(coordinator.restoreGate.state.restore && { restore: coordinator.restoreGate.state.restore }),
     ...(coordinator.loss.isLost ? { recordsLost: coordinator.loss.describe() } : {}),
     // Programs read this setting under either name.
-    settings: { ...cluster.settings, isSchedulingPaused: cluster.settings.schedulingPaused },
+    settings: { ...settings, isSchedulingPaused: settings.schedulingPaused },
     stores: cluster.stores.all().map(({ faults, lastHeartbeatMs, uuid: _uuid, bootNonce: _bootNonce, ...store }) => ({
       ...store,
       silentMs: Math.round(nowMs - lastHeartbeatMs),

@@ -59,8 +59,10 @@ export function unknownPeerRisk(
   }
   const hole = regions.findHole();
   if (hole === undefined || (hasWaited && isEmptyStore(stores.get(storeId)))) return "";
-  const show = (key: string) => (key === "" ? "the end" : JSON.stringify(key));
-  return `no leader has reported the range from ${JSON.stringify(hole.startKey)} to ${show(hole.endKey)} yet: the last copy may be here (rheactl regions, rheactl kept)`;
+  // Users and the operator's status show this message, so it must name no key.
+  const before = regions.endingAt(hole.startKey);
+  const where = hole.startKey === "" || before === undefined ? "at the start" : `after region ${before.regionId}`;
+  return `no leader has reported the range ${where} yet: the last copy may be here (rheactl regions, rheactl kept)`;
 }
 
 /**

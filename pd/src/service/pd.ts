@@ -240,8 +240,10 @@ class PdMember implements Pd {
         return this.#handle(request, (pd) => takeTimestamps(pd, request.count, isWanted));
       }),
     );
-    server.unary(m.GetRegion, (request) => this.#handle(request, (pd) => getRegion(pd, request)));
-    server.unary(m.ScanRegions, (request) => this.#handle(request, (pd) => scanRegions(pd, request)));
+    server.unary(m.GetRegion, (request, { caller }) => this.#handle(request, (pd) => getRegion(pd, request, caller)));
+    server.unary(m.ScanRegions, (request, { caller }) =>
+      this.#handle(request, (pd) => scanRegions(pd, request, caller)),
+    );
     server.unary(m.PlaceKeyspace, (request) => this.#handle(request, (pd) => placeKeyspace(pd, request)));
     server.unary(m.GetStores, (request) => this.#handleAlways(request, (pd) => getStores(pd, request)));
     server.unary(m.DrainStore, (request) => this.#handle(request, (pd) => drainStore(pd, request)));

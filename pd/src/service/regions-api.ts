@@ -4,7 +4,7 @@
  * Routes come from the leader's memory, without confirming its leadership. They may be outdated, and may have gaps just
  * after a split. That is safe, because a store checks each request against its own region.
  */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, toLatin1, type Caller } from "@rhea/common";
 import type {
   GetRegionRequest,
   GetRegionResponseInit,
@@ -18,6 +18,7 @@ import type {
 import { peerById, regionToProto, type RegionView } from "../cluster/index.js";
 import { unknownRegion } from "../schedule/index.js";
 import type { Coordinator } from "./coordinator.js";
+import { regionsFor } from "./masked-regions.js";
 import { regionHealth } from "./region-health.js";
 
 const DEFAULT_SCAN = 1000;
@@ -26,9 +27,9 @@ const MAX_SCAN = 10_000;
 const MAX_PREFETCH = 1000;
 
 /** Finds a region by key or id, with up to `prefetch` that follow it. */
-export function getRegion(coordinator: Coordinator, request: GetRegionRequest): GetRegionResponseInit {
+export function getRegion(coordinator: Coordinator, request: GetRegionRequest, caller?: Caller): GetRegionResponseInit {
   requireBootstrapped(coordinator);
-  const { regions } = coordinator.cluster;
+  const regions = regionsFor(coordinator.cluster, caller);
   const key = toLatin1(request.key);
   const { regionId } = request;
   const region = regionId === 0 ? regions.find(key) : regions.get(regionId);
@@ -44,10 +45,18 @@ export function getRegion(coordinator: Coordinator, request: GetRegionRequest): 
 }
 
 /** Lists regions in key order. */
-export function scanRegions(coordinator: Coordinator, request: ScanRegionsRequest): ScanRegionsResponseInit {
+export function scanRegions(
+  coordinator: Coordinator,
+  request: ScanRegionsRequest,
+  caller?: Caller,
+): ScanRegionsResponseInit {
   requireBootstrapped(coordinator);
   const limit = request.limit === 0 ? DEFAULT_SCAN : Math.min(request.limit, MAX_SCAN);
-  const regions = coordinator.cluster.regions.scan(toLatin1(request.startKey), toLatin1(request.endKey), limit);
+  const regions = regionsFor(coordinator.cluster, caller).scan(
+    toLatin1(request.startKey),
+    toLatin1(request.endKey),
+    limit,
+  );
   const nowMs = coordinator.nowMs();
   const health = request.withHealth ? regions.map((region) => regionHealth(region, coordinator.cluster, nowMs)) : [];
   return { ...routesResponse(regions, coordinator), health };

@@ -7,6 +7,7 @@ import {
   PROTOCOL_VERSION,
   TooManyFields,
   PACK_LIMITS,
+  RouteMask,
   decodeCommand,
   getsOf,
   idInPack,
@@ -124,6 +125,11 @@ export function callsOf({ id, read, command }: KvOperation): KvOperation[] | und
   }
   if (!isPackOfPuts(pack) || !isWellFormedPack(pack)) return undefined;
   return putsOf(pack).map((put, at) => ({ id: idInPack(id, at), read, command: toBytes(Command, put) }));
+}
+
+/** Hides the region boundaries outside a user's grants. Undefined for administrators and stores. */
+export function routeMaskOf(caller: Caller | undefined, options: StoreEngineOptions): RouteMask | undefined {
+  return caller?.role === "client" ? new RouteMask(options.permissionsOf?.(caller.name)?.readable ?? []) : undefined;
 }
 
 const nameOf = ({ kind }: Command): string =>

@@ -11,7 +11,7 @@ import { Queue, type MemoryBudget } from "@rhea/common/admission";
 import { LIMITS, requestParts, type KvResponsesInit, type Read, type RequestPart } from "@rhea/proto";
 import { StreamAudit } from "../audit/stream-audit.js";
 import { afterEachResponse, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
-import { callsOf, handleHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
+import { callsOf, handleHello, isRestoreClient, refusalOfRead, routeMaskOf, tooManyKeys } from "./admit.js";
 import { ResponseQueue } from "./response-queue.js";
 import { ParkedReads } from "./parked-reads.js";
 import { StreamDispatcher, type CountingSink, type Message, type Store } from "./stream-dispatcher.js";
@@ -65,7 +65,9 @@ export class ClientStream {
     this.#store = store;
     this.#user = store.users.of(stream.caller);
     this.#audit = env.audit && new StreamAudit(env.audit, stream);
-    this.#responses = new ResponseQueue(stream, this.#user, store.replies, store.engine, env.scheduler);
+    this.#responses = new ResponseQueue(stream, this.#user, store.replies, store.engine, env.scheduler, () =>
+      routeMaskOf(stream.caller, store.options),
+    );
     this.#parked = new ParkedReads(
       { read: (id, result) => this.#responses.read(id, result), resume: (id, read) => this.#resume(id, read) },
       this.#user.parked,

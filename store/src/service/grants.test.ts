@@ -44,6 +44,18 @@ describe("grants", () => {
     );
   });
 
+  it("refuse a foreign key in a field that the kind ignores, whose region a routing error would name", () => {
+    const permissions = permissionsOf([{ prefix: "a", access: "write" }]);
+    const own = Buffer.from("a");
+    const allowed = (other: Buffer) => [
+      mayRead(permissions, read({ kind: ReadKind.READ_MULTI_GET, keys: [own], key: other })),
+      mayWrite(permissions, command({ kind: CommandKind.CMD_PUT, key: own, entries: [{ key: other }] })),
+      mayWrite(permissions, command({ kind: CommandKind.CMD_PUT_LIST, key: other })),
+      mayWrite(permissions, command({ kind: CommandKind.CMD_CLAIM, key: other })),
+    ];
+    assert.deepEqual([new Set(allowed(own)), new Set(allowed(Buffer.from("b")))], [new Set([true]), new Set([false])]);
+  });
+
   it("cover a range exactly if they cover each key in it @slow", () => {
     const letters = ["", "a", "b", "c", "d"];
     const all = letters.flatMap((first) => letters.map((second) => first + second));

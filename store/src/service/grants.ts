@@ -15,6 +15,8 @@ export function permissionsOf(grants: readonly Grant[]): Permissions {
 export function mayWrite({ readable, writable }: Permissions, command: Command): boolean {
   const { from, keys } = ruleOf(command);
   if (from !== "client") return false;
+  if (keys !== "key" && keys !== "range" && !isUnsetOrIn(readable, command.key)) return false;
+  if (keys !== "entries" && command.entries.some(({ key }) => !hasKey(readable, key))) return false;
   if (command.kind === CommandKind.CMD_TRANSACTION)
     return command.entries.every((entry) =>
       isRangeCheck(entry)
@@ -53,7 +55,7 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
     case ReadKind.READ_RESERVED_KEYS:
     case ReadKind.READ_GET_EACH:
     case ReadKind.READ_MULTI_GET:
-      return read.keys.every((key) => hasKey(readable, key));
+      return isUnsetOrIn(readable, read.key) && read.keys.every((key) => hasKey(readable, key));
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
     case ReadKind.READ_SCAN_SEQUENCES:
@@ -66,6 +68,14 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
     default:
       return false;
   }
+}
+
+/**
+ * For a key that the kind ignores. A routing error still names that key's region, so a user could search for a hidden
+ * boundary with it.
+ */
+function isUnsetOrIn(spans: readonly KeyRange[], key: Uint8Array): boolean {
+  return key.length === 0 || hasKey(spans, key);
 }
 
 function hasKey(spans: readonly KeyRange[], key: Uint8Array): boolean {

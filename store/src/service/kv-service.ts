@@ -3,6 +3,7 @@ import type { RpcServer } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { FlushQueue } from "../base/flush-queue.js";
+import { routeMaskOf } from "./admit.js";
 import { ClientStream } from "./client-stream.js";
 import { listRoutes } from "./routes.js";
 import type { ServedEngine } from "./served-engine.js";
@@ -19,6 +20,8 @@ export function createKvService(
   const operations = { ...KvMethods.Operations, decodeRequest: (bytes: Uint8Array) => bytes };
   return (server) => {
     server.stream(operations, (stream) => stream.listen(new ClientStream(stream, store)));
-    server.unary(KvMethods.Routes, async (request) => listRoutes(engine, options, request));
+    server.unary(KvMethods.Routes, async (request, { caller }) =>
+      listRoutes(engine, options, request, routeMaskOf(caller, options)),
+    );
   };
 }

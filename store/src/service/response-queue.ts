@@ -5,12 +5,15 @@ import {
   LONG_STEP_BYTES,
   RheaError,
   errorToWire,
+  fromLatin1,
+  toLatin1,
+  type RegionDetail,
   scheduleLongStep,
   type RpcStream,
   type Scheduler,
 } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
-import type { KvResponsesInit, KvResultInit, ReadResultInit } from "@rhea/proto";
+import type { KvResponsesInit, KvResultInit, ReadResultInit, RouteMask } from "@rhea/proto";
 import type { EngineCounters } from "../base/counters.js";
 import type { FlushQueue, Flushable } from "../base/flush-queue.js";
 import type { User } from "./users.js";
@@ -39,6 +42,11 @@ function bytesIn(part: unknown): number {
   return bytes;
 }
 
+function narrowed(region: RegionDetail, mask: RouteMask): RegionDetail[] {
+  const range = mask.narrow({ start: toLatin1(region.startKey), end: toLatin1(region.endKey) });
+  return range === undefined ? [] : [{ ...region, startKey: fromLatin1(range.start), endKey: fromLatin1(range.end) }];
+}
+
 interface Engine {
   readonly counters: EngineCounters;
   readonly featureLevel: number;
@@ -51,6 +59,8 @@ export class ResponseQueue implements Flushable {
   readonly #replies: FlushQueue;
   readonly #engine: Engine;
   readonly #scheduler: Scheduler;
+  /** For the caller's current grants. */
+  readonly #routeMask: () => RouteMask | undefined;
   #results: KvResultInit[] = [];
   #resultBytes = 0;
   #reservedBytes = 0;
@@ -64,7 +74,9 @@ export class ResponseQueue implements Flushable {
     replies: FlushQueue,
     engine: Engine,
     scheduler: Scheduler,
+    routeMask: () => RouteMask | undefined,
   ) {
+    this.#routeMask = routeMask;
     this.#scheduler = scheduler;
     this.#stream = stream;
     this.#budget = user.tenant.budgets.responses;
@@ -101,9 +113,12 @@ export class ResponseQueue implements Flushable {
 
   error(id: number, error: RheaError): void {
     this.#engine.counters.countError(error.code);
-    const wire = errorToWire(error);
+    const { currentRegions: all = [] } = error.details;
+    const mask = all.length === 0 ? undefined : this.#routeMask();
+    const currentRegions = mask === undefined ? all : all.flatMap((region) => narrowed(region, mask));
+    const wire = { ...errorToWire(error), currentRegions };
     let bytes = 0;
-    for (const { startKey, endKey, peers } of error.details.currentRegions ?? [])
+    for (const { startKey, endKey, peers } of currentRegions)
       bytes += startKey.length + endKey.length + OVERHEAD_BYTES * (1 + peers.length);
     // Drop the region list to save memory. The error stays valid, and the client looks the regions up.
     if (this.#isTooMuch(bytes)) this.#push({ id, error: { ...wire, currentRegions: [] } }, error.message.length);

@@ -11,6 +11,8 @@ import {
   callsIn,
   isPackOfGets,
   isPackOfPuts,
+  isPlaceholder,
+  type KvOperation,
   type Read,
   type RequestPart,
 } from "@rhea/proto";
@@ -86,6 +88,7 @@ export class StreamDispatcher {
     const toleratedUntilMs = arrivedMs + TOLERATED_TIMEOUT_RATIO * requested.timeoutMs;
     const lateSinceMs = nowMs < toleratedUntilMs ? undefined : toleratedUntilMs;
     if (read !== null && isForStore(read)) return this.#submitToStore(id, read, message, lateSinceMs);
+    if (isPlaceholder(requested.regionId)) return this.#refusalAtPlaceholder(part.operation);
     const region = this.#regionOf(requested.regionId);
     if (region instanceof RheaError) return region;
     const epoch = { confVer: requested.confVer, version: requested.version };
@@ -133,6 +136,13 @@ export class StreamDispatcher {
     const sink = this.#times.timed(engine.counters.readTimes.get(read.kind), message.arrivedMs, message.sink);
     serveSnapshotStep(engine, { id, read, sink, user: this.#limits.user.id, refusalOf });
     return undefined;
+  }
+
+  #refusalAtPlaceholder({ read, command }: KvOperation): RheaError {
+    const [{ caller }, { options }] = [this.#stream, this.#store];
+    const refusal = read === null ? admitCommand(command, caller, options) : refusalOfRead(read, caller, options);
+    if (refusal instanceof RheaError) return refusal;
+    return new RheaError("KEY_NOT_IN_REGION", "the user's grants have changed: refresh the route and retry");
   }
 
   #whyClosed(): RheaError | undefined {

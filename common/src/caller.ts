@@ -9,7 +9,7 @@ export interface Caller {
   readonly clusterId: number;
   readonly role: string;
   readonly name: string;
-  /** The Unix time from which its certificate is valid. Absent without TLS. */
+  /** The Unix time from which its certificate is valid, or of its request if that was earlier. Absent without TLS. */
   readonly notBeforeMs?: number;
   /** Whether its certificate is valid for this host. Absent without TLS. */
   readonly servesAt?: (host: string) => boolean;

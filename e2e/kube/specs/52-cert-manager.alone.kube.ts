@@ -1,12 +1,19 @@
 /** Clusters whose certificates come from cert-manager's real controllers, with no CA key in their namespace. */
 import assert from "node:assert/strict";
 import { X509Certificate, createPrivateKey } from "node:crypto";
+import { readFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { KeyPair } from "@rhea/operator";
+import { callOnce } from "@rhea/common";
+import { PdMethods } from "@rhea/proto";
+import { grpcNet } from "@rhea/rpc";
 import { companyCa } from "../../harness/company-pki.js";
 import { resource } from "../../harness/local-cluster.js";
 import { responseTo } from "../../harness/probes.js";
+import { mustRun } from "../harness/command.js";
 import {
   certificateIn,
   conditionOf,
@@ -108,6 +115,34 @@ describe("certificates from cert-manager", function () {
     await untilGatewayServes();
     loads.push(await startLoad(await demo.connect(), { writers: 2, pauseMs: 50 }));
     assert.equal(await lane.kubectl(["get", "certificaterequests", "-o", "name"]), "");
+  });
+
+  it("refuses a copy of the administrator's certificate that the issuer has signed for another namespace", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "rhea-stranger-"));
+    const [caFile, certFile, keyFile, csr] = [
+      join(folder, "ca"),
+      join(folder, "crt"),
+      join(folder, "key"),
+      join(folder, "csr"),
+    ];
+    try {
+      const { subjectAltName } = await certificateIn(lane, "demo-client");
+      const subject = ["-subj", "/CN=demo-client", "-addext", `subjectAltName=${subjectAltName ?? ""}`];
+      await mustRun("openssl", ["req", "-newkey", "rsa:2048", "-nodes", "-keyout", keyFile, "-out", csr, ...subject]);
+      const usages = ["digital signature", "client auth"];
+      const spec = { ...tlsFrom("first"), usages, request: readFileSync(csr, "base64") };
+      const wanted = { apiVersion: "cert-manager.io/v1", kind: "CertificateRequest", metadata: { name: "copy" }, spec };
+      await home.kubectl(["create", "-f", "-"], { input: JSON.stringify(wanted) });
+      await home.kubectl(["wait", "--for=condition=Ready", "certificaterequest/copy"]);
+      const signed = await home.kubectl(["get", "certificaterequest/copy", "-o", "jsonpath={.status.certificate}"]);
+      writeFileSync(certFile, signed, "base64");
+      writeFileSync(caFile, (await secretTexts(lane, "demo-client"))["ca.crt"] ?? "");
+      const net = grpcNet({ tls: { caFile, certFile, keyFile } });
+      const call = callOnce(net, demo.pdAddress, PdMethods.ClusterInfo, {}, 30_000);
+      await assert.rejects(call, { code: "PERMISSION_DENIED", message: /no current endorsement/ });
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
   });
 
   it("scales", async () => {

@@ -13,7 +13,7 @@ import type { Socket } from "node:net";
 import { createSecureContext, type PeerCertificate, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { callerOf, callerUri, type Logger, type TlsFiles } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
-import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, describeOtherIssuer, throttleTlsReads } from "@rhea/rpc";
+import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, issuedAtMs, throttleTlsReads } from "@rhea/rpc";
 import { Problem } from "../http/problem.js";
 import { unauthenticated } from "./bearer-token.js";
 
@@ -107,8 +107,9 @@ export class HttpsListener {
       return unauthenticated(
         `the client certificate is not valid for this cluster's CA: ${String(socket.authorizationError)}`,
       );
-    const issuer = this.#source.material.cas.issuerOf(socket);
-    if (issuer === undefined) return unauthenticated(`the client certificate ${describeOtherIssuer(socket)}`);
+    const { cas } = this.#source.material;
+    const issuer = cas.issuerOf(socket);
+    if (issuer === undefined) return unauthenticated(`the client certificate ${cas.describeRefusal(socket)}`);
     const caller = callerOf(certificate.subjectAltName);
     if (caller?.role !== "client" || caller.clusterId !== this.#clusterId) {
       const expected = callerUri({ clusterId: this.#clusterId, role: "client", name: "USER" });
@@ -121,7 +122,7 @@ export class HttpsListener {
     }
     return {
       user: caller.name,
-      notBeforeMs: Date.parse(certificate.validFrom),
+      notBeforeMs: issuedAtMs(certificate),
       expiresMs: Date.parse(certificate.validTo),
       issuer,
     };

@@ -6,6 +6,7 @@ import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { issuedAtMs } from "@rhea/rpc";
 
 const POLL_MS = 2_000;
 
@@ -34,7 +35,7 @@ export class UserRevocation {
     if (this.#isRefused) return notBeforeMs < (await this.#lookUp());
     if (this.#beforeMs !== undefined) return notBeforeMs < this.#beforeMs;
     // If a certificate at least as new as the gateway's is revoked, so is the gateway's, and the stores refuse that.
-    if (notBeforeMs >= Date.parse(new X509Certificate(await readFile(this.#ownCertFile)).validFrom)) return false;
+    if (notBeforeMs >= issuedAtMs(new X509Certificate(await readFile(this.#ownCertFile)))) return false;
     return notBeforeMs < (await this.#lookUp());
   }
 

@@ -12,6 +12,7 @@ import {
   withAncestors,
   type Chain,
 } from "./ca-bundle.js";
+import { endorserEntries, endorserLines } from "./endorser.js";
 import { describe, isPair, isSignedBy, type CertificateInfo } from "./parse.js";
 
 /** A Kubernetes Secret: its texts, decoded, and its annotations. */
@@ -51,7 +52,8 @@ export function isSameAuthority(one: Authority, other: Authority): boolean {
 
 /** Parses the CA's Secret. `userCa` is the user-provided CA, whose key is never copied into it. */
 export function readAuthority(secret: SecretContent | undefined, userCa: Authority | undefined): AuthorityState {
-  if (secret === undefined || Object.keys(secret.data).length === 0) return { kind: "absent" };
+  if (secret === undefined || Object.keys(secret.data).length === Object.keys(endorserEntries(secret.data)).length)
+    return { kind: "absent" };
   const read = (prefix: "ca" | "next-ca"): Authority | string => {
     const certificates = readCertificates(secret.data[`${prefix}.crt`]);
     if (typeof certificates === "string") return `${prefix}.crt ${certificates}`;
@@ -76,16 +78,24 @@ export function readAuthority(secret: SecretContent | undefined, userCa: Authori
  * or its certificates are damaged.
  */
 export function caFileOf(data: SecretContent["data"], additionalCas?: string): string {
+  const { chains, endorsers } = trustOf(data, additionalCas);
+  return formatChains(chains) + endorsers;
+}
+
+/** The parts of that file: the issuers, and the lines that demand endorsements. */
+export interface Trust {
+  readonly chains: readonly Chain[];
+  readonly endorsers: string;
+}
+
+export function trustOf(data: SecretContent["data"], additionalCas?: string): Trust {
   const { "ca.key": _key, "next-ca.key": _nextKey, ...certificates } = data;
   const state = readAuthority({ data: certificates, annotations: {} }, undefined);
-  if (state.kind !== "present") return "";
+  if (state.kind !== "present") return { chains: [], endorsers: "" };
   const { active, next, old } = state;
-  return formatChains([
-    active.certificates,
-    ...(next ? [next.certificates] : []),
-    ...old,
-    ...readAdditionalCas(additionalCas),
-  ]);
+  const own = [active.certificates, ...(next ? [next.certificates] : []), ...old];
+  const additional = readAdditionalCas(additionalCas);
+  return { chains: readChains(formatChains([...own, ...additional])), endorsers: endorserLines(data, own, additional) };
 }
 
 /**

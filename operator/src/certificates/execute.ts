@@ -4,6 +4,7 @@
  */
 import { RheaError, type Rng } from "@rhea/common";
 import { intermediatesPem, readUserCa } from "./authority.js";
+import { ENDORSER_KEY, createEndorserKey } from "./endorser.js";
 import { describe } from "./parse.js";
 import type { CertificateInput, CertificatePolicy } from "./input.js";
 import { createCa, issue, type KeyPair } from "./issue.js";
@@ -36,6 +37,8 @@ export async function makeSecret(action: CertificateAction, env: IssueEnvironmen
   const { name, data, annotations } = action;
   if (action.kind === "write-ca") {
     if (action.make === undefined) return { name, data, annotations };
+    if (action.make === "endorser")
+      return { name, data: { ...data, [ENDORSER_KEY]: createEndorserKey(rng) }, annotations };
     const { certPem, keyPem } = await createCa({ name, nowMs, validMs: policy.caValidMs, rng });
     const made = { [`${action.make}.crt`]: certPem, [`${action.make}.key`]: keyPem };
     return { name, data: { ...data, ...made }, annotations };

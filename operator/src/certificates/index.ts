@@ -11,6 +11,8 @@ export { checkAdditionalCas, trustBundle } from "./ca-bundle.js";
 export type { SecretContent } from "./authority.js";
 export { DEFAULT_CERTIFICATE_POLICY } from "./input.js";
 export type { CertificateInput, DesiredLeaf, IssuedCertificate } from "./input.js";
+export { readEndorser } from "./endorser.js";
+export type { Endorser } from "./endorser.js";
 export { readIssued } from "./issued.js";
 export { planCertificates } from "./plan-certificates.js";
 export type { CertificatePlan, Expiries } from "./plan-certificates.js";

@@ -5,6 +5,7 @@
 import { KeyObject, createPrivateKey, webcrypto } from "node:crypto";
 import type * as X509 from "@peculiar/x509";
 import { RheaError, type Rng } from "@rhea/common";
+import { endorse } from "@rhea/rpc";
 import { describe, type Usage } from "./parse.js";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
@@ -17,6 +18,8 @@ const RSA = {
 /** Certificates are valid from a little before now, for clocks that are behind. */
 const BACKDATE_MS = 5 * 60_000;
 const SERIAL_BYTES = 16;
+/** An endorsement outlasts the requested lifetime by this much, which an issuer may take to answer. */
+const ENDORSEMENT_SLACK_MS = 86_400_000;
 
 /** Backdating stops at a revocation, which would otherwise cover the new certificate too. */
 function notBeforeOf(nowMs: number, revokedBeforeMs = -Infinity): Date {
@@ -125,10 +128,26 @@ export interface CertificateRequest {
 /** Without a URI, the holder has no role in any cluster. */
 type Subject = Omit<CertificateRequest, "uri"> & { readonly uri?: string };
 
+/** When a certificate is requested and for how long, and the key that endorses it, if the cluster has one. */
+interface Terms {
+  readonly nowMs: number;
+  readonly validMs: number;
+  readonly endorserKeyPem?: string | undefined;
+}
+
+function urisOf({ uri, endorserKeyPem, nowMs, validMs }: Subject & Terms, publicKey: webcrypto.CryptoKey): string[] {
+  if (uri === undefined) return [];
+  if (endorserKeyPem === undefined) return [uri];
+  const period = { fromMs: Math.ceil(nowMs), untilMs: Math.ceil(nowMs + validMs + ENDORSEMENT_SLACK_MS) };
+  return [uri, endorse(createPrivateKey(endorserKeyPem), uri, KeyObject.from(publicKey), period)];
+}
+
 function requestedExtensions(
   x509: typeof X509,
-  { dnsNames, ipAddresses = [], uri, usages }: Subject,
+  request: Subject & Terms,
+  publicKey: webcrypto.CryptoKey,
 ): X509.Extension[] {
+  const { dnsNames, ipAddresses = [], usages } = request;
   const purposes = {
     server: [x509.ExtendedKeyUsage.serverAuth],
     client: [x509.ExtendedKeyUsage.clientAuth],
@@ -137,7 +156,7 @@ function requestedExtensions(
   const names = [
     ...dnsNames.map((value) => ({ type: "dns", value }) as const),
     ...ipAddresses.map((value) => ({ type: "ip", value }) as const),
-    ...(uri === undefined ? [] : [{ type: "url", value: uri } as const]),
+    ...urisOf(request, publicKey).map((value) => ({ type: "url", value }) as const),
   ];
   return [
     new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -148,7 +167,7 @@ function requestedExtensions(
 
 /** Makes a key, and a PKCS #10 request for an issuer to sign. */
 export async function createSigningRequest(
-  request: CertificateRequest,
+  request: CertificateRequest & Terms,
   keyAlgorithm: "ECDSA" | "RSA",
 ): Promise<{ readonly csrPem: string; readonly keyPem: string }> {
   const x509 = await load();
@@ -159,7 +178,7 @@ export async function createSigningRequest(
       name: commonNameOf(request.commonName),
       keys: pair,
       signingAlgorithm,
-      extensions: requestedExtensions(x509, request),
+      extensions: requestedExtensions(x509, request, pair.publicKey),
     },
     webcrypto,
   );
@@ -170,14 +189,7 @@ export async function createSigningRequest(
  * Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. The
  * certificate must have exactly the requested names and usages, or leaf.ts would have it reissued in every reconcile.
  */
-export async function issue(
-  request: Subject & {
-    readonly ca: KeyPair;
-    readonly validMs: number;
-    readonly nowMs: number;
-    readonly rng: Rng;
-  },
-): Promise<KeyPair> {
+export async function issue(request: Subject & Terms & { readonly ca: KeyPair; readonly rng: Rng }): Promise<KeyPair> {
   const { ca, commonName, validMs, nowMs, rng } = request;
   const x509 = await load();
   const { pair, keyPem } = await newKey();
@@ -200,7 +212,7 @@ export async function issue(
       signingKey,
       extensions: [
         new x509.BasicConstraintsExtension(false, undefined, true),
-        ...requestedExtensions(x509, request),
+        ...requestedExtensions(x509, request, pair.publicKey),
         await x509.SubjectKeyIdentifierExtension.create(pair.publicKey, false, webcrypto),
         ...(keyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(keyId)]),
       ],

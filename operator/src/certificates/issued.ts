@@ -3,7 +3,7 @@ import { intermediatesPem } from "./authority.js";
 import { readCertificates, withAncestors } from "./ca-bundle.js";
 import type { CertificateInput, DesiredLeaf, IssuedCertificate } from "./input.js";
 import { issuedRenewalTimeMs, mismatchOf } from "./leaf.js";
-import { describe, isPair, isSignedBy } from "./parse.js";
+import { describe, hasEndorsement, isPair, isSignedBy } from "./parse.js";
 import { verificationError } from "./verify.js";
 
 /** An issuer's answer in PEM, and the private key of the request. */
@@ -12,11 +12,13 @@ interface Answer {
   /** The top of its chain. Some issuers leave it empty. */
   readonly caPem: string;
   readonly keyPem: string;
+  /** Of the key that has endorsed the request. */
+  readonly endorserId: string;
 }
 
 /** A string says why the certificate cannot be used, as a sentence about "it". */
 export async function readIssued(
-  { certPem, caPem, keyPem }: Answer,
+  { certPem, caPem, keyPem, endorserId }: Answer,
   wanted: DesiredLeaf,
   { nowMs, policy }: Pick<CertificateInput, "nowMs" | "policy">,
 ): Promise<IssuedCertificate | string> {
@@ -28,7 +30,9 @@ export async function readIssued(
   if (info.isCa) return "it is a CA: let the issuer sign end-entity certificates";
   const mismatch = mismatchOf(wanted, info, "at least");
   if (mismatch !== undefined) return `${mismatch}: let the issuer keep the request's names and URI`;
-  if (info.notBeforeMs < (wanted.revokedBeforeMs ?? -Infinity))
+  if (!hasEndorsement(leaf, endorserId))
+    return "it lacks the request's second URI: let the issuer keep URIs that begin with rhea-endorsement://";
+  if (info.issuedAtMs < (wanted.revokedBeforeMs ?? -Infinity))
     return "it is backdated to before its holder's revocation, so a later request must replace it";
   const signer = above.find((each) => isSignedBy(leaf, each));
   const certificates = signer === undefined ? [] : withAncestors([signer, ...above]);

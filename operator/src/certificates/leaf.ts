@@ -5,10 +5,11 @@
  * without a plausible one is rewritten even if nothing else differs. A certificate that is due stays in place while the
  * active CA has no key to sign another, and no issuer has signed one.
  */
-import type { Authority, SecretContent } from "./authority.js";
+import type { Authority, SecretContent, Trust } from "./authority.js";
 import { intermediatesPem, isSameAuthority } from "./authority.js";
-import { formatChains, readCertificates, type Chain } from "./ca-bundle.js";
-import { canonicalAddress, describe, isPair, isSignedBy, type CertificateInfo } from "./parse.js";
+import { formatChains, readCertificates, readChains } from "./ca-bundle.js";
+import { readEndorser } from "./endorser.js";
+import { canonicalAddress, describe, hasEndorsement, isPair, isSignedBy, type CertificateInfo } from "./parse.js";
 import type { CertificateInput, CertificatePolicy, DesiredLeaf } from "./input.js";
 import type { CertificateRequest, KeyPair } from "./issue.js";
 
@@ -33,7 +34,13 @@ export interface LeafAction {
   readonly data: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   /** Absent: the certificate is in `data`. */
-  readonly issue: { readonly ca: KeyPair; readonly chainPem: string; readonly request: CertificateRequest } | undefined;
+  readonly issue:
+    | {
+        readonly ca: KeyPair;
+        readonly chainPem: string;
+        readonly request: CertificateRequest & { readonly endorserKeyPem?: string | undefined };
+      }
+    | undefined;
 }
 
 /** The state of a certificate's Secret. */
@@ -43,6 +50,8 @@ interface Leaf {
   readonly trusts: boolean;
   /** Whether it holds a certificate that the active authority signed. */
   readonly isSignedByActiveCa: boolean;
+  /** False if the cluster has an endorser, which has not endorsed it. */
+  readonly isEndorsed: boolean;
   /** When it was last written, in wall ms. */
   readonly writtenMs: number | undefined;
   /** When its certificate is to be renewed. */
@@ -91,6 +100,17 @@ export function mismatchOf(
   return `it is for ${info.usages ?? "no use"}, not for ${wanted.usages}`;
 }
 
+function isEndorsed(certificate: string, { ca }: CertificateInput): boolean {
+  const endorser = readEndorser(ca?.data);
+  return endorser === undefined || hasEndorsement(certificate, endorser.id);
+}
+
+/** Peers that demand the endorsements of a lost key must first learn the new one. */
+export function endorsingFromMs({ ca, policy }: CertificateInput): number {
+  const endorser = readEndorser(ca?.data);
+  return endorser === undefined || endorser.formerIds.length === 0 ? 0 : endorser.sinceMs + policy.propagationMs;
+}
+
 function reasonToIssue(
   wanted: DesiredLeaf,
   input: CertificateInput,
@@ -107,7 +127,8 @@ function reasonToIssue(
     return `it was issued by ${info.issuer}, not by ${active.info.subject}`;
   const mismatch = mismatchOf(wanted, info, active.keyPem === undefined ? "at least" : "exactly");
   if (mismatch !== undefined) return mismatch;
-  if (info.notBeforeMs < (wanted.revokedBeforeMs ?? -Infinity)) return "it is revoked";
+  if (info.issuedAtMs < (wanted.revokedBeforeMs ?? -Infinity)) return "it is revoked";
+  if (!isEndorsed(crt, input) && endorsingFromMs(input) <= input.nowMs) return "the operator has not endorsed it";
   if (dueMs <= input.nowMs) return `it expires at ${new Date(info.notAfterMs).toISOString()}`;
   const { rotateCertificates } = input;
   const isRequested =
@@ -127,25 +148,25 @@ function isSameCaFile(one: string, other: string): boolean {
   return isSameSet(entriesOf(one), entriesOf(other));
 }
 
-/** `trust` is what the Secret's ca.crt must hold. */
-export function checkLeaf(
-  wanted: DesiredLeaf,
-  input: CertificateInput,
-  active: Authority,
-  trust: readonly Chain[],
-): Leaf {
+/** A guest's clients also verify the host's PD, which may have the same CA and another endorser. */
+function caFileFor({ extraCas }: DesiredLeaf, { chains, endorsers }: Trust): string {
+  return formatChains([...chains, ...readChains(extraCas)]) + (extraCas === undefined ? endorsers : "");
+}
+
+export function checkLeaf(wanted: DesiredLeaf, input: CertificateInput, active: Authority, trust: Trust): Leaf {
   const { name } = wanted;
   const secret = input.leaves.get(name);
   const own = readCertificates(secret?.data["tls.crt"]);
   const [certificate] = typeof own === "string" ? [] : own;
   const info = certificate === undefined ? undefined : describe(certificate);
-  const caFile = formatChains(trust);
+  const caFile = caFileFor(wanted, trust);
   const trusts = isSameCaFile(secret?.data["ca.crt"] ?? "", caFile);
   const writtenMs = writtenMsOf(secret, input);
   const dueMs = typeof own === "string" ? Infinity : dueMsOf(own, active, input);
   const due = reasonToIssue(wanted, input, active, info, dueMs);
   const canIssue = active.keyPem !== undefined;
   const isSignedByActiveCa = certificate !== undefined && isSignedBy(certificate, active.certificates[0] ?? "");
+  const endorsed = certificate !== undefined && isEndorsed(certificate, input);
   const issued = input.issuer?.issued.get(name);
 
   const common = { kind: "write-leaf", name } as const;
@@ -156,6 +177,7 @@ export function checkLeaf(
   let action: LeafAction | undefined;
   if (due !== undefined && canIssue) {
     const { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs } = wanted;
+    const endorserKeyPem = readEndorser(input.ca?.data)?.keyPem;
     action = {
       ...common,
       reason: due,
@@ -164,12 +186,12 @@ export function checkLeaf(
       issue: {
         ca: { certPem: active.certificates[0] ?? "", keyPem: active.keyPem },
         chainPem: intermediatesPem(active),
-        request: { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs },
+        request: { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs, endorserKeyPem },
       },
     };
   } else if (due !== undefined && issued !== undefined && isSameAuthority(issued.ca, active)) {
     // Renewals of short certificates would otherwise restart a rotation's wait for ever.
-    const isRenewal = trusts && isSignedByActiveCa && writtenMs !== undefined;
+    const isRenewal = trusts && isSignedByActiveCa && endorsed && writtenMs !== undefined;
     const kept = isRenewal ? { [ANNOTATIONS.writtenAt]: new Date(writtenMs).toISOString() } : {};
     const data = { "ca.crt": caFile, "tls.crt": issued.certPem, "tls.key": issued.keyPem };
     action = { ...common, reason: due, data, annotations: { ...fulfilled, ...kept }, issue: undefined };
@@ -184,7 +206,7 @@ export function checkLeaf(
       issue: undefined,
     };
   }
-  const state = { exists: secret !== undefined, trusts, writtenMs, isSignedByActiveCa, dueMs };
+  const state = { exists: secret !== undefined, trusts, writtenMs, isSignedByActiveCa, isEndorsed: endorsed, dueMs };
   return { ...state, action, notAfterMs: info?.notAfterMs, needsIssuer: due !== undefined && !canIssue };
 }
 

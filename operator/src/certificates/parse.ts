@@ -1,6 +1,6 @@
 /** Parses PEM certificates, and checks key pairs and signatures, for the certificate planner. */
 import { X509Certificate, createHash, createPrivateKey } from "node:crypto";
-import { CaFile } from "@rhea/rpc";
+import { CaFile, endorsementOf, isEndorsedBy, issuedAtMs } from "@rhea/rpc";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
@@ -15,9 +15,13 @@ export interface CertificateInfo {
   readonly subject: string;
   readonly issuer: string;
   readonly notBeforeMs: number;
+  /** What a revocation is compared with. */
+  readonly issuedAtMs: number;
+  /** The end of its validity, or of its endorsement if that is earlier. */
   readonly notAfterMs: number;
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
+  /** Without an endorsement. */
   readonly uris: readonly string[];
   /** Hexadecimal, upper case. */
   readonly serial: string;
@@ -39,7 +43,7 @@ const CACHE_SIZE = 4_096;
  * Memoizes a pure function of one or two PEM texts. The cache is keyed by their hash, so it retains no private key.
  * Callers share the results, and must not change them.
  */
-function memoize<T>(compute: (one: string, other: string) => T): (one: string, other?: string) => T {
+export function memoize<T>(compute: (one: string, other: string) => T): (one: string, other?: string) => T {
   const cache = new Map<string, T>();
   return (one, other = "") => {
     const key = createHash("sha256").update(`${one.length} ${one}${other}`).digest("base64");
@@ -88,10 +92,14 @@ export const describe = memoize((certPem): CertificateInfo => {
     subject: certificate.subject.replaceAll("\n", ", "),
     issuer: certificate.issuer.replaceAll("\n", ", "),
     notBeforeMs: Date.parse(certificate.validFrom),
-    notAfterMs: Date.parse(certificate.validTo),
+    issuedAtMs: issuedAtMs(certificate),
+    notAfterMs: Math.min(
+      Date.parse(certificate.validTo),
+      endorsementOf(certificate.subjectAltName)?.untilMs ?? Infinity,
+    ),
     dnsNames: namesOf("DNS:"),
     ipAddresses: namesOf("IP Address:").map(canonicalAddress),
-    uris: namesOf("URI:"),
+    uris: namesOf("URI:").filter((uri) => endorsementOf(`URI:${uri}`) === undefined),
     serial: certificate.serialNumber,
     fingerprint: createHash("sha256").update(certificate.raw).digest("hex"),
     isCa: certificate.ca,
@@ -122,3 +130,6 @@ export const isSignedBy = memoize((certPem, caPem): boolean => {
     return false; // not readable, so not signed
   }
 });
+
+/** Whether the first certificate of the text has an endorsement from the endorser with this id. */
+export const hasEndorsement = memoize((certPem, id): boolean => isEndorsedBy(new X509Certificate(certPem), id));

@@ -23,26 +23,29 @@
  * - The user provides another CA during a rotation: it becomes next-ca, and any old-ca stays trusted.
  * - An issuer signs the certificates: its CA is known only from its answers. An answer from another CA starts a
  *   rotation, and is written after `activate`. While the active CA has its key, `activate` waits for all answers.
+ * - With an issuer, `endorse` first makes the endorser's key (endorser.ts). Certificates without its endorsement are
+ *   replaced, and `drop` stops accepting them as it does an old CA's. Without an issuer, `drop` removes the key.
  * - The CA Secret is unreadable or inconsistent: the phase is `damaged`, and nothing is written.
  */
 import { defined } from "../defined.js";
 import type { Authority } from "./authority.js";
-import { caFileOf, isSameAuthority, readAuthority, readUserCa } from "./authority.js";
+import { isSameAuthority, readAuthority, readUserCa, trustOf } from "./authority.js";
 import { bundle, formatChains, isSameBundle, readChains, type Chain } from "./ca-bundle.js";
+import { ENDORSER_KEY, OLD_ENDORSERS, endorserEntries, oldEndorsersOf, readEndorser } from "./endorser.js";
 import type { CertificateInput, CertificatePolicy, DesiredLeaf } from "./input.js";
-import { ANNOTATIONS, checkLeaf, type LeafAction } from "./leaf.js";
+import { ANNOTATIONS, checkLeaf, endorsingFromMs, type LeafAction } from "./leaf.js";
 
 /** A write to the authority's Secret. */
 export interface CaAction {
   readonly kind: "write-ca";
-  readonly step: "create" | "adopt" | "distribute" | "activate" | "drop";
+  readonly step: "endorse" | "create" | "adopt" | "distribute" | "activate" | "drop";
   readonly name: string;
   readonly reason: string;
   /** The Secret's entries, except those of a CA that is yet to be generated. */
   readonly data: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
-  /** The authority to make, by the prefix of its keys in the data. */
-  readonly make: "ca" | "next-ca" | undefined;
+  /** The authority or key to make, by the prefix of its keys in the data. */
+  readonly make: "ca" | "next-ca" | "endorser" | undefined;
 }
 
 /** One write. */
@@ -99,6 +102,8 @@ function checkUserCa({ userCa, userCaError, nowMs, issuer }: CertificateInput): 
 /** Never throws, whatever the Secrets contain. */
 export function planCertificates(input: CertificateInput): CertificatePlan {
   const decided = decide(input);
+  if (input.issuer !== undefined && decided.phase !== "damaged" && readEndorser(input.ca?.data) === undefined)
+    return { ...decided, actions: [endorse(input)], requests: [], nextMs: input.nowMs };
   if (decided.actions.length > 0) return { ...decided, nextMs: input.nowMs };
   return { ...decided, nextMs: Math.max(decided.nextMs, input.nowMs + MIN_REQUEUE_MS) };
 }
@@ -122,10 +127,8 @@ function decide(input: CertificateInput): CertificatePlan {
   const { active, next, old } = state;
   const phase = next !== undefined ? "distributing" : old.length > 0 ? "replacing" : "steady";
   const isExpired = active.info.notAfterMs <= nowMs;
-  const trust = readChains(caFileOf(input.ca?.data ?? {}, input.additionalCas));
-  const leaves = input.wanted.map((wanted) =>
-    checkLeaf(wanted, input, active, [...trust, ...readChains(wanted.extraCas)]),
-  );
+  const trust = trustOf(input.ca?.data ?? {}, input.additionalCas);
+  const leaves = input.wanted.map((wanted) => checkLeaf(wanted, input, active, trust));
   const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
   const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
   const isStalled = refusal !== undefined && leaves.some(({ needsIssuer }) => needsIssuer);
@@ -150,6 +153,7 @@ function decide(input: CertificateInput): CertificatePlan {
   const since = Math.max(0, ...leaves.map(({ writtenMs }) => writtenMs ?? 0));
   const dueMs = Math.min(
     ...leaves.map((leaf) => leaf.dueMs),
+    ...[endorsingFromMs(input)].filter((ms) => ms > nowMs),
     userCa.kind === "none" ? caRenewalTimeMs(active, policy) : Infinity,
   );
   if (phase === "distributing") {
@@ -163,8 +167,8 @@ function decide(input: CertificateInput): CertificatePlan {
       return { ...report, actions: [activate(input, [...old, active.certificates])], nextMs: nowMs };
     return { ...report, blocked: refusal ?? awaited, actions: writes, nextMs: Math.min(readyMs, dueMs) };
   }
-  if (phase === "replacing" && writes.length === 0) {
-    const areAllReissued = leaves.every((leaf) => leaf.isSignedByActiveCa);
+  if (writes.length === 0 && retiredEntries(input).length > 0) {
+    const areAllReissued = leaves.every((leaf) => leaf.isSignedByActiveCa && leaf.isEndorsed);
     const readyMs = since + Math.max(policy.overlapMs, policy.propagationMs);
     if (areAllReissued && readyMs <= nowMs) return { ...report, actions: [drop(input)], nextMs: nowMs };
     return { ...report, actions: [], nextMs: areAllReissued ? Math.min(readyMs, dueMs) : dueMs };
@@ -226,15 +230,30 @@ function rotationAnnotations({ ca, rotateCa, issuer }: CertificateInput): Readon
   return defined({ [ANNOTATIONS.rotatedCa]: value, [ANNOTATIONS.issuer]: issuer?.id });
 }
 
+/** Skips bundles that include another cluster's CAs, which must never be adopted as this cluster's. */
+function caFilesInUse({ wanted, leaves }: CertificateInput): string[] {
+  const own = wanted.filter(({ extraCas }) => extraCas === undefined);
+  return own.map(({ name }) => leaves.get(name)?.data["ca.crt"] ?? "").filter((pem) => readChains(pem).length > 0);
+}
+
+function endorse(input: CertificateInput): CaAction {
+  const { data: { [OLD_ENDORSERS]: _old, ...kept } = {}, annotations = {} } = input.ca ?? {};
+  const data = { ...kept, ...oldEndorsersOf(caFilesInUse(input), input.nowMs) };
+  const reason = "the issuer may also sign for others";
+  return { kind: "write-ca", step: "endorse", name: input.caName, reason, data, annotations, make: "endorser" };
+}
+
 function bootstrapCa(input: CertificateInput, userCa: UserCa): CaAction {
   const common = { kind: "write-ca", name: input.caName, annotations: rotationAnnotations(input) } as const;
-  // Skip bundles that include another cluster's CAs, which must never be adopted as this cluster's.
-  const own = input.wanted.filter(({ extraCas }) => extraCas === undefined);
-  const found = own.flatMap(({ name }) => readChains(input.leaves.get(name)?.data["ca.crt"]));
-  const [first, ...others] = readChains(formatChains(found));
+  const [first, ...others] = readChains(formatChains(caFilesInUse(input).flatMap((pem) => readChains(pem))));
+  const kept = endorserEntries(input.ca?.data);
   if (first === undefined)
-    return { ...common, step: "create", reason: "there is none", ...addNextCa("ca", userCa, {}) };
-  const data = { "ca.crt": first.join(""), ...(others.length === 0 ? {} : { "old-ca.crt": formatChains(others) }) };
+    return { ...common, step: "create", reason: "there is none", ...addNextCa("ca", userCa, kept) };
+  const data = {
+    ...kept,
+    "ca.crt": first.join(""),
+    ...(others.length === 0 ? {} : { "old-ca.crt": formatChains(others) }),
+  };
   const reason = `Secret ${input.caName} is gone, but certificates of its CA are in use`;
   return { ...common, step: "distribute", reason, ...addNextCa("next-ca", userCa, data) };
 }
@@ -254,7 +273,7 @@ function distribute(input: CertificateInput, userCa: UserCa, reason: string): Ca
 /** The issuer signs with the active CA, so no rotation is needed, and no key. */
 function adopt(input: CertificateInput): CaAction {
   const { "ca.crt": crt = "", "old-ca.crt": old } = input.ca?.data ?? {};
-  const data = { "ca.crt": crt, ...defined({ "old-ca.crt": old }) };
+  const data = { ...endorserEntries(input.ca?.data), "ca.crt": crt, ...defined({ "old-ca.crt": old }) };
   const [reason, annotations] = ["the issuer uses the active CA", rotationAnnotations(input)];
   return { kind: "write-ca", step: "adopt", name: input.caName, reason, data, annotations, make: undefined };
 }
@@ -268,6 +287,7 @@ function activate(input: CertificateInput, retired: readonly Chain[]): CaAction 
     name: input.caName,
     reason: "every certificate's Secret holds both CAs",
     data: {
+      ...endorserEntries(data),
       "ca.crt": nextCrt,
       "old-ca.crt": formatChains(retired),
       ...(nextKey === undefined ? {} : { "ca.key": nextKey }),
@@ -277,9 +297,16 @@ function activate(input: CertificateInput, retired: readonly Chain[]): CaAction 
   };
 }
 
+/** The entries of the CA's Secret that only the replaced certificates need. */
+function retiredEntries({ ca, issuer }: CertificateInput): string[] {
+  const names = ["old-ca.crt", OLD_ENDORSERS, ...(issuer === undefined ? [ENDORSER_KEY] : [])];
+  return names.filter((name) => ca?.data[name] !== undefined);
+}
+
 function drop(input: CertificateInput): CaAction {
-  const { "old-ca.crt": _old, ...data } = input.ca?.data ?? {};
+  const retired = retiredEntries(input);
+  const data = Object.fromEntries(Object.entries(input.ca?.data ?? {}).filter(([name]) => !retired.includes(name)));
   const annotations = input.ca?.annotations ?? {};
-  const reason = "every certificate is signed by the new CA";
+  const reason = "every certificate has been replaced";
   return { kind: "write-ca", step: "drop", name: input.caName, reason, data, annotations, make: undefined };
 }

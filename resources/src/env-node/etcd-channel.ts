@@ -6,7 +6,7 @@ import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls, type DetailedPeerCertificate } from "node:tls";
 import { RheaError, MessageAssembler, asBuffer, withGrpcPrefix, type ErrorCode } from "@rhea/common";
-import { CaFile, checkServerIdentity, describeOtherIssuer } from "@rhea/rpc";
+import { CaFile, checkServerIdentity } from "@rhea/rpc";
 import type { KeyspaceTarget } from "../data/index.js";
 
 const TIMEOUT_MS = 5_000;
@@ -122,7 +122,7 @@ function openSocket({ name, dial, tls }: KeyspaceTarget, address: string): Socke
     checkServerIdentity: (_name, certificate) => {
       // Node passes the whole chain.
       const peer = { getPeerCertificate: () => certificate as DetailedPeerCertificate };
-      if (!cas.accepts(peer)) return new Error(`the certificate of ${address} ${describeOtherIssuer(peer)}`);
+      if (!cas.accepts(peer)) return new Error(`the certificate of ${address} ${cas.describeRefusal(peer)}`);
       return checkServerIdentity(host, certificate);
     },
   });

@@ -40,7 +40,8 @@ import { beforeDestroy } from "../internals/node-streams.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
 import { TcpListeners } from "./tcp-listeners.js";
 import { GuestTrust } from "../auth/guest-trust.js";
-import { describeOtherIssuer, type CaFile } from "../tls/ca-file.js";
+import type { CaFile } from "../tls/ca-file.js";
+import { issuedAtMs } from "../tls/endorsement.js";
 import { throttleTlsReads } from "../tls/read-throttle.js";
 import { checkServerIdentity } from "../tls/server-identity.js";
 import type { KeepaliveMonitor } from "./keepalive-monitor.js";
@@ -73,7 +74,10 @@ function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
   const named = callerOf(certificate?.subjectaltname);
   if (certificate === undefined || named === undefined || named.role === "") return named;
   if (named.role !== "store" && named.role !== "pd")
-    return { ...named, notBeforeMs: Date.parse(certificate.valid_from) };
+    return {
+      ...named,
+      notBeforeMs: issuedAtMs({ validFrom: certificate.valid_from, subjectAltName: certificate.subjectaltname }),
+    };
   return { ...named, servesAt: (host) => checkServerIdentity(host, certificate) === undefined };
 }
 
@@ -320,7 +324,7 @@ export class GrpcServer implements RpcServer {
     const who = named === undefined ? "no cluster" : callerUri(named);
     return new RheaError(
       "PERMISSION_DENIED",
-      `the caller's certificate names ${who}, but ${describeOtherIssuer(socket)}`,
+      `the caller's certificate names ${who}, but ${cas?.describeRefusal(socket) ?? "there is no CA"}`,
     );
   }
 

@@ -8,7 +8,6 @@ import type { Socket } from "node:net";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
 import * as grpc from "@grpc/grpc-js";
-import { describeOtherIssuer } from "../tls/ca-file.js";
 import { checkServerIdentity } from "../tls/server-identity.js";
 import type { KeepaliveMonitor } from "../grpc/keepalive-monitor.js";
 import type { TlsSource } from "../tls/tls-source.js";
@@ -187,7 +186,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
             return;
           }
           this.#isCertificateRefused = true;
-          reject(new Error(`TLS: the certificate of ${this.#address} ${describeOtherIssuer(secured)}`));
+          reject(new Error(`TLS: the certificate of ${this.#address} ${cas.describeRefusal(secured)}`));
           secured.destroy();
         },
       );

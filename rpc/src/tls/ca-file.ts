@@ -4,11 +4,16 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
+import { endorsementOf, isEndorsedBy } from "./endorsement.js";
 import { CHAIN_CERTIFICATES, certificateOf } from "./handshake-filter.js";
 
 /** A line before a CA in its file. Other programs, and earlier releases, skip it like any text outside PEM blocks. */
 export const ISSUER_MARK = "# rhea: issuer";
 
+/** A line anywhere in the file. The CA is named by its SHA-256 fingerprint, and both are in hexadecimal. */
+export const endorserLine = (ca: string, endorserId: string): string => `# rhea: ca ${ca} endorser ${endorserId}\n`;
+
+const ENDORSER_LINE = /^# rhea: ca ([0-9a-f]{64}) endorser ([0-9a-f]{64})\s*$/gm;
 const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 /** What `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends. */
 const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
@@ -34,6 +39,8 @@ export function trustAnchorOf(der: Uint8Array): string {
  * - With {@link ISSUER_MARK}, it is trusted for the certificates that it has signed itself.
  * - Otherwise, if it has signed an intermediate CA of the file, it only completes that CA's chain.
  * - Otherwise it is trusted for everything below it.
+ *
+ * If an {@link endorserLine} names the CA, a certificate also needs a current endorsement from one of its endorsers.
  */
 export class CaFile {
   readonly certificates: readonly X509Certificate[];
@@ -42,6 +49,7 @@ export class CaFile {
   /** For OpenSSL's option `ca`. */
   readonly anchors: readonly string[];
   readonly #delegating: readonly X509Certificate[];
+  readonly #endorsers: readonly { readonly ca: string; readonly id: string }[];
 
   /** `certificates` are those of `pem`, in order. Without them, this throws if one cannot be read. */
   constructor(
@@ -52,6 +60,7 @@ export class CaFile {
     const isMarked = (at: number) => (preambles[at] ?? "").split("\n").some((line) => line.trim() === ISSUER_MARK);
     const intermediates = certificates.filter((each) => !each.checkIssued(each));
     this.certificates = certificates;
+    this.#endorsers = [...pem.matchAll(ENDORSER_LINE)].map(([, ca = "", id = ""]) => ({ ca, id }));
     this.#delegating = certificates.filter((ca, at) => !isMarked(at) && !intermediates.some((each) => signs(ca, each)));
     this.issuers = certificates.filter((ca, at) => isMarked(at) || this.#delegating.includes(ca));
     const lacksRoot = (ca: X509Certificate) =>
@@ -63,16 +72,42 @@ export class CaFile {
     return this.issuers.some((ca) => ca.fingerprint256 === fingerprint256);
   }
 
+  /** Empty if the CA's certificates need no endorsement. */
+  endorsersOf({ fingerprint256 }: X509Certificate): string[] {
+    const fingerprint = fingerprint256.replaceAll(":", "").toLowerCase();
+    return this.#endorsers.filter(({ ca }) => ca === fingerprint).map(({ id }) => id);
+  }
+
   /** Whether an issuer is behind the certificate of a peer that OpenSSL has verified against {@link anchors} alone. */
   accepts(socket: Peer): boolean {
-    return this.#delegating.length === this.certificates.length || this.issuerOf(socket) !== undefined;
+    const acceptsAll = this.#delegating.length === this.certificates.length && this.#endorsers.length === 0;
+    return acceptsAll || this.issuerOf(socket) !== undefined;
+  }
+
+  /** The issuer of a peer's certificate; undefined if there is none, or the certificate lacks its endorsement. */
+  issuerOf(socket: Peer): X509Certificate | undefined {
+    const signer = this.#signerOf(socket);
+    const endorsers = signer === undefined ? [] : this.endorsersOf(signer);
+    if (endorsers.length === 0) return signer;
+    const leaf = certificateOf(socket.getPeerCertificate(true).raw);
+    const isCurrent = Date.now() < (endorsementOf(leaf.subjectAltName)?.untilMs ?? 0);
+    return isCurrent && endorsers.some((id) => isEndorsedBy(leaf, id)) ? signer : undefined;
+  }
+
+  /** Explains why a peer is refused, as a phrase that follows "its certificate". */
+  describeRefusal(socket: Peer): string {
+    if (this.#signerOf(socket) !== undefined)
+      return "has no current endorsement from that cluster's operator: use the certificate in one of the cluster's Secrets";
+    const issuer = certificateOf(socket.getPeerCertificate(true).raw).issuer.replaceAll("\n", ", ").slice(0, 200);
+    const remedy = `add that CA to tls.additionalCAs, or to the CA file after a line "${ISSUER_MARK}"`;
+    return `was issued by ${JSON.stringify(issuer)}, which is not an issuer of that cluster: use its CA, or ${remedy}`;
   }
 
   /**
    * The issuer to which signatures lead from a peer's certificate. Dates and constraints are left to OpenSSL. Node
    * links a chain by names alone, which anybody can copy.
    */
-  issuerOf(socket: Peer): X509Certificate | undefined {
+  #signerOf(socket: Peer): X509Certificate | undefined {
     let link = socket.getPeerCertificate(true);
     let certificate = certificateOf(link.raw);
     for (let depth = 0; depth < CHAIN_CERTIFICATES; depth++) {
@@ -85,11 +120,4 @@ export class CaFile {
     }
     return undefined;
   }
-}
-
-/** Explains why {@link CaFile.accepts} has refused a peer, as a phrase that follows "its certificate". */
-export function describeOtherIssuer(socket: Peer): string {
-  const issuer = certificateOf(socket.getPeerCertificate(true).raw).issuer.replaceAll("\n", ", ").slice(0, 200);
-  const remedy = `add that CA to tls.additionalCAs, or to the CA file after a line "${ISSUER_MARK}"`;
-  return `was issued by ${JSON.stringify(issuer)}, which is not an issuer of that cluster: use its CA, or ${remedy}`;
 }

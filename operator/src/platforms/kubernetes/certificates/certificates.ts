@@ -8,6 +8,7 @@ import {
   checkAdditionalCas,
   makeSecret,
   planCertificates,
+  readEndorser,
   validateUserCa,
 } from "../../../certificates/index.js";
 import type {
@@ -114,14 +115,15 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
 
   const policy = { ...DEFAULT_CERTIFICATE_POLICY, leafValidMs: desired.tls.leafValidMs };
   const input = { ...request, nowMs: times.wallMs, policy, userCa, additionalCas: desired.tls.additionalCas };
-  const issuer = await collectIssued(context, input);
+  const withEndorser = () => ({ ...input, endorser: readEndorser(contents.get(caName)?.data) });
+  const issuer = await collectIssued(context, withEndorser());
   const { plan, refused } = await writePlanned(context, { ...input, issuer }, live, contents);
   if (refused === undefined) return { ...outcome(plan, objects), missing: missing() };
   for (const { name } of wanted.filter(({ usages }) => usages === "client"))
     refused.push(...(await attempt(name, () => syncClientFiles(context, name, live.get(name), contents.get(name)))));
   for (const [name, secret] of surplus)
     refused.push(...(await attempt(name, () => writer.remove(RESOURCES.secrets, secret))));
-  const { isWaiting, blocked: late } = await syncRequests(context, input, plan.requests, issuer?.issued);
+  const { isWaiting, blocked: late } = await syncRequests(context, withEndorser(), plan.requests, issuer?.issued);
   const isSettled = refused.length + plan.actions.length + plan.requests.length === 0;
   reconcilerState.certificates = isSettled ? { cacheKey, plan } : undefined;
   const { state, blocked } = outcome(plan, objects);

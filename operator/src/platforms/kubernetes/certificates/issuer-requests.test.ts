@@ -1,8 +1,16 @@
 import assert from "node:assert/strict";
-import { createPrivateKey, webcrypto } from "node:crypto";
+import { X509Certificate, createPrivateKey, webcrypto } from "node:crypto";
+import type { DetailedPeerCertificate } from "node:tls";
 import { RheaError } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
-import { createCa, describeCertificate, type KeyPair } from "../../../certificates/index.js";
+import { CaFile } from "@rhea/rpc";
+import {
+  createCa,
+  createSigningRequest,
+  describeCertificate,
+  issue,
+  type KeyPair,
+} from "../../../certificates/index.js";
 import { splitPem } from "../../../certificates/parse.js";
 import { RESOURCES, type CertificateRequest } from "../../../kube/index.js";
 import { KEYSPACE_CLUSTER_LABEL } from "../../../specs/index.js";
@@ -64,9 +72,28 @@ async function answer({ metadata, spec }: CertificateRequest, issuer: Issuer, no
   };
 }
 
+/** Whether a server with this CA file lets the certificate in. */
+function accepts(caFile: string, certPem: string): boolean {
+  const { raw } = new X509Certificate(certPem);
+  return new CaFile(caFile).issuerOf({ getPeerCertificate: () => ({ raw }) as DetailedPeerCertificate }) !== undefined;
+}
+
+/** What the issuer signs for a stranger who copies all names of a certificate into a request for its own key. */
+async function imitate(certPem: string, issuer: Issuer, nowMs: number): Promise<string> {
+  const x509 = await import("@peculiar/x509");
+  const copied = new x509.X509Certificate(certPem).getExtension(x509.SubjectAlternativeNameExtension)!.names.toJSON();
+  const subject = { commonName: "x", dnsNames: [], uri: "x://x", usages: "both", nowMs, validMs: DAY_MS } as const;
+  const request = base64((await createSigningRequest(subject, "ECDSA")).csrPem);
+  const sent = { metadata: {}, spec: { request, duration: "24h" } } as CertificateRequest;
+  const { certificate } = (await answer(sent, { ca: issuer.ca, names: () => copied }, nowMs)) as {
+    certificate: string;
+  };
+  return Buffer.from(certificate, "base64").toString();
+}
+
 async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER) {
   const cluster = makeCertificateFixture({ tls, etcd: { enabled: true } }, START_MS);
-  const { fixture, sync, read, leaf, nowMs } = cluster;
+  const { fixture, sync, read, nowMs } = cluster;
   const issuer: Issuer = { ca: await newCa("first"), ...more };
   const requests = async () => (await fixture.kube.list(REQUESTS, { namespace: "ns" })).items;
   let answers = 0;
@@ -83,7 +110,7 @@ async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER) {
         [STORE, "demo-client"],
         ["demo-client", STORE],
       ] as const)
-        assert.ok(trusted(other).includes(leaf(own).issuer));
+        assert.ok(accepts(read(other)["ca.crt"]!, read(own)["tls.crt"]!));
     return blocked.map(({ reason }) => reason).join("; ");
   };
   const trusted = (name = STORE) => splitPem(read(name)["ca.crt"]!).map((pem) => describeCertificate(pem).subject);
@@ -93,7 +120,10 @@ async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER) {
     return blocked;
   };
   const edit = (patch: object) => fixture.edit(CLUSTERS, "demo", patch);
-  return { ...cluster, issuer, requests, step, steps, trusted, edit, answers: () => answers };
+  /** Whether the store would take a stranger for the holder of the Secret. */
+  const acceptsImitation = async (name = "demo-client") =>
+    accepts(read(STORE)["ca.crt"]!, await imitate(read(name)["tls.crt"]!, issuer, nowMs()));
+  return { ...cluster, acceptsImitation, issuer, requests, step, steps, trusted, edit, answers: () => answers };
 }
 
 describe("tls.issuerRef @slow", function () {
@@ -106,7 +136,8 @@ describe("tls.issuerRef @slow", function () {
     assert.deepEqual(request?.spec.issuerRef, { name: "company", kind: "Issuer", group: "cert-manager.io" });
     await step();
     assert.deepEqual((await sync(1_000)).missing, []);
-    assert.deepEqual(read("demo-ca"), { "ca.crt": issuer.ca.certPem });
+    assert.deepEqual(Object.keys(read("demo-ca")).sort(), ["ca.crt", "endorser.key"]);
+    assert.equal(read("demo-ca")["ca.crt"], issuer.ca.certPem);
     assert.match(leaf().uris.join(), /^rhea:\/\/\d+\/store\/demo-store-0$/);
     assert.deepEqual(await requests(), []);
     await step(DAY_MS);
@@ -129,6 +160,67 @@ describe("tls.issuerRef @slow", function () {
     assert.equal(answers(), 4);
   });
 
+  it("accepts no certificate that a stranger has requested, before and after a renewal", async () => {
+    const { steps, leaf, acceptsImitation } = await makeCluster();
+    await steps(2);
+    const { serial } = leaf();
+    assert.deepEqual([await acceptsImitation(), await acceptsImitation(STORE)], [false, false]);
+    await steps(1, 61 * DAY_MS);
+    await steps(2);
+    assert.deepEqual([leaf().serial === serial, await acceptsImitation()], [false, false]);
+  });
+
+  it("renews before the endorsement ends, if the issuer grants more than was asked for", async () => {
+    const { steps, leaf, nowMs } = await makeCluster({ validMs: 3_000 * DAY_MS });
+    await steps(2);
+    await steps(10, 10 * DAY_MS);
+    assert.ok(leaf().notAfterMs > nowMs() + 29 * DAY_MS && leaf().notAfterMs < nowMs() + 92 * DAY_MS);
+  });
+
+  it("accepts all certificates of the issuer's CA if that is among the additional CAs", async () => {
+    const { steps, edit, issuer, acceptsImitation } = await makeCluster();
+    await steps(2);
+    edit({ spec: { tls: { additionalCAs: issuer.ca.certPem } } });
+    await steps(1);
+    assert.equal(await acceptsImitation(), true);
+  });
+
+  it("replaces certificates from before endorsements, and refuses those an hour after the last", async () => {
+    const { fixture, steps, read, leaf, issuer, nowMs, acceptsImitation, restartOperator } = await makeCluster();
+    await steps(2);
+    const ofCa = { "ca.crt": base64(issuer.ca.certPem) };
+    fixture.edit(RESOURCES.secrets, "demo-ca", { data: { "endorser.key": null } });
+    for (const name of [STORE, "demo-client"]) {
+      const { dnsNames, ipAddresses, uris } = leaf(name);
+      const names = { commonName: name, dnsNames, ipAddresses, uri: uris[0]!, usages: "both" } as const;
+      const made = await issue({ ...names, ca: issuer.ca, nowMs: nowMs(), validMs: 90 * DAY_MS, rng: nodeRng });
+      const data = { ...ofCa, "tls.crt": base64(made.certPem), "tls.key": base64(made.keyPem) };
+      fixture.edit(RESOURCES.secrets, name, { data });
+    }
+    const old = read("demo-client")["tls.crt"]!;
+    restartOperator();
+    issuer.refuse = (name) => (name === STORE ? denied : undefined);
+    assert.match(await steps(4, HOUR_MS), /denied/);
+    delete issuer.refuse;
+    assert.equal(await steps(4, 10 * MINUTE_MS), "");
+    assert.ok(accepts(read(STORE)["ca.crt"]!, old));
+    await steps(1, HOUR_MS);
+    assert.deepEqual([accepts(read(STORE)["ca.crt"]!, old), await acceptsImitation()], [false, false]);
+  });
+
+  it("lets no stranger in when the CA's Secret is lost, and names a new endorser before it uses it", async () => {
+    const { fixture, steps, read, acceptsImitation } = await makeCluster();
+    await steps(2);
+    const [mounted, old] = [read(STORE)["ca.crt"]!, read("demo-client")["tls.crt"]!];
+    await fixture.kube.delete(RESOURCES.secrets, { namespace: "ns", name: "demo-ca" });
+    for (let at = 0; at < 5; at++) {
+      await steps(1, 20_000);
+      assert.deepEqual([accepts(mounted, read("demo-client")["tls.crt"]!), await acceptsImitation()], [true, false]);
+    }
+    assert.equal(await steps(10, 10 * MINUTE_MS), "");
+    assert.deepEqual([accepts(read(STORE)["ca.crt"]!, old), await acceptsImitation()], [false, false]);
+  });
+
   const denied = [{ type: "Denied", status: "True", message: "no policy" }];
   const problems: Record<string, [Partial<Issuer>, RegExp]> = {
     "is not approved": [{ refuse: () => [] }, /demo-store-0-tls and 1 more: it is not approved/],
@@ -136,6 +228,7 @@ describe("tls.issuerRef @slow", function () {
     "has no issuer": [{ refuse: () => [APPROVED] }, /no issuer has answered/],
     fails: [{ refuse: () => [{ type: "Ready", reason: "Failed", message: "needs RSA" }] }, /failed: needs RSA/],
     "loses its URI": [{ names: (all) => all.filter(({ type }) => type !== "url") }, /names no role, not rhea:/],
+    "loses its endorsement": [{ names: (all) => all.filter(({ value }) => !value.startsWith("rhea-")) }, /second URI/],
     "gains a role": [{ names: (all) => [...all, { type: "url", value: "rhea://1/admin/x" }] }, /admin\/x, not rhea:/],
     "loses its names": [{ names: (all) => all.filter(({ type }) => type !== "dns") }, /its names are missing/],
     "comes without its CA": [{ omitsCa: true }, /without the chain from CN=first/],
@@ -182,21 +275,23 @@ describe("tls.issuerRef @slow", function () {
     for (const { metadata } of await requests())
       fixture.edit(REQUESTS, metadata!.name!, { spec: { issuerRef: { name: "mine" } } });
     assert.match((await sync(10_000)).blocked[0]?.reason ?? "", /deleted or replaced/);
-    assert.deepEqual(read("demo-ca"), {});
+    assert.equal(read("demo-ca")["ca.crt"], undefined);
   });
 
   it("moves a cluster to the issuer, and keeps its own CA until the issuer has signed everything", async () => {
     const refuse = (name: string) => (name === "demo-client" ? denied : undefined);
-    const { steps, edit, read, leaf, issuer, trusted } = await makeCluster({ refuse }, {});
+    const { steps, edit, read, leaf, issuer, trusted, acceptsImitation } = await makeCluster({ refuse }, {});
     await steps(1);
     edit({ spec: { tls: ISSUER } });
     assert.match(await steps(5, MINUTE_MS), /demo-client: it was denied/);
     assert.ok(read("demo-ca")["ca.key"]);
+    assert.deepEqual([trusted().length, await acceptsImitation()], [2, false]);
     assert.match(leaf().issuer, /demo-ca/);
     delete issuer.refuse;
     assert.equal(await steps(4, MINUTE_MS), "");
     assert.match(leaf().issuer, /first/);
-    assert.deepEqual(Object.keys(read("demo-ca")), ["ca.crt", "old-ca.crt"]);
+    assert.equal(read("demo-ca")["ca.key"], undefined);
+    assert.equal(await acceptsImitation(), false);
     await steps(1, HOUR_MS);
     assert.deepEqual(trusted(), [leaf().issuer]);
   });
@@ -279,7 +374,7 @@ describe("tls.issuerRef @slow", function () {
   });
 
   it("returns to its own CA, and withdraws its requests", async () => {
-    const { steps, edit, leaf, issuer, requests } = await makeCluster();
+    const { steps, edit, leaf, read, issuer, requests } = await makeCluster();
     await steps(2);
     issuer.refuse = () => [];
     edit({ metadata: { annotations: { "rheakv.io/rotate-certificates": "1" } } });
@@ -288,5 +383,7 @@ describe("tls.issuerRef @slow", function () {
     assert.equal(await steps(4, MINUTE_MS), "");
     assert.match(leaf().issuer, /demo-ca/);
     assert.deepEqual(await requests(), []);
+    await steps(2, HOUR_MS);
+    assert.deepEqual(Object.keys(read("demo-ca")).sort(), ["ca.crt", "ca.key"]);
   });
 });

@@ -7,7 +7,7 @@
  */
 import { RheaError, backoffMs } from "@rhea/common";
 import { createSigningRequest, isSameAuthority, readIssued } from "../../../certificates/index.js";
-import type { CertificateInput, DesiredLeaf, IssuedCertificate } from "../../../certificates/index.js";
+import type { CertificateInput, DesiredLeaf, Endorser, IssuedCertificate } from "../../../certificates/index.js";
 import { RESOURCES, isKubeNotFound, type CertificateRequest } from "../../../kube/index.js";
 import type { Blocked } from "../../../plan/index.js";
 import { CLUSTER_LABEL } from "../../../specs/index.js";
@@ -25,7 +25,10 @@ const PATIENCE_MS = 10_000;
 const RETRY = { firstMs: 5_000, maxMs: 300_000 } as const;
 
 type Context = Pick<ReconcileContext, "deps" | "objects" | "reconcilerState" | "times">;
-type Input = Pick<CertificateInput, "nowMs" | "policy" | "wanted" | "rotateCa" | "rotateCertificates">;
+type Input = Pick<CertificateInput, "nowMs" | "policy" | "wanted" | "rotateCa" | "rotateCertificates"> & {
+  /** The planner asks for no certificate before the key is in the CA's Secret. */
+  readonly endorser: Endorser | undefined;
+};
 
 /** Reads the issuer's answers, and returns them for the planner. Undefined without `tls.issuerRef`. */
 export async function collectIssued(context: Context, input: Input): Promise<CertificateInput["issuer"]> {
@@ -79,7 +82,7 @@ export async function syncRequests(
     requests.set(leaf.name, request);
     const { state } = request;
     if (state.kind === "unsent" && state.atMs <= times.nowMs && deps.clock.monotonicMs() < endMs)
-      await send(context, leaf, request);
+      await send(context, input, leaf, request);
   }
   for (const [name, { state }] of requests) {
     if (needed.some((leaf) => leaf.name === name)) continue;
@@ -103,8 +106,14 @@ export function notIssued(object: string, reason: string): Blocked {
 }
 
 /** Everything that an answer depends on. A change also ends the backoff of a failed request. */
-function keyOf({ objects }: Context, { rotateCa, rotateCertificates }: Input, leaf: DesiredLeaf): string {
-  return JSON.stringify([objects.desired.tls, rotateCa, rotateCertificates, { ...leaf, extraCas: undefined }]);
+function keyOf({ objects }: Context, { rotateCa, rotateCertificates, endorser }: Input, leaf: DesiredLeaf): string {
+  return JSON.stringify([
+    objects.desired.tls,
+    rotateCa,
+    rotateCertificates,
+    endorser?.id,
+    { ...leaf, extraCas: undefined },
+  ]);
 }
 
 /** Undefined if the request was for something else, or its answer has waited until it is due for renewal. */
@@ -119,7 +128,8 @@ async function readAnswers(
   input: Input,
   pending: readonly { readonly leaf: DesiredLeaf; readonly request: IssuerRequest }[],
 ): Promise<void> {
-  if (pending.length === 0) return;
+  const { endorser } = input;
+  if (pending.length === 0 || endorser === undefined) return;
   const { kube, clock } = context.deps;
   const { namespace, name } = context.objects.identity;
   let live: readonly CertificateRequest[];
@@ -141,7 +151,7 @@ async function readAnswers(
     else if (progress.kind === "pending" && context.times.nowMs - state.atMs >= PATIENCE_MS)
       request.problem = progress.why;
     if (progress.kind !== "issued") continue;
-    const certificate = await readIssued({ ...progress, keyPem: state.keyPem }, leaf, input);
+    const certificate = await readIssued({ ...progress, keyPem: state.keyPem, endorserId: endorser.id }, leaf, input);
     if (typeof certificate === "string") {
       fail(context, request, `the answer is unusable, because ${certificate}`);
       continue;
@@ -151,11 +161,17 @@ async function readAnswers(
   }
 }
 
-async function send(context: Context, leaf: DesiredLeaf, request: IssuerRequest): Promise<void> {
+async function send(
+  context: Context,
+  { endorser, nowMs }: Input,
+  leaf: DesiredLeaf,
+  request: IssuerRequest,
+): Promise<void> {
   const { identity, desired } = context.objects;
   const { issuer, leafValidMs } = desired.tls;
-  if (issuer === undefined) return;
-  const { csrPem, keyPem } = await createSigningRequest(leaf, issuer.keyAlgorithm);
+  if (issuer === undefined || endorser === undefined) return;
+  const terms = { nowMs, validMs: leafValidMs, endorserKeyPem: endorser.keyPem };
+  const { csrPem, keyPem } = await createSigningRequest({ ...leaf, ...terms }, issuer.keyAlgorithm);
   const sent = buildCertificateRequest(identity, leaf, csrPem, issuer.ref, leafValidMs);
   try {
     await remove(context, leaf.name);

@@ -84,7 +84,7 @@ async function admit(
   const { clusterId, name, namespace, uid } = guest.identity;
   const { isEnabled, additionalCas } = guest.desired.tls;
   const ca = deps.caches.secrets.store.get(`${namespace}/${caSecretName(guest.identity)}`);
-  if (isEnabled && (ca === undefined || isOwnedByPredecessor(ca, uid))) return undefined;
+  if (isEnabled && (ca?.data?.["ca.crt"] === undefined || isOwnedByPredecessor(ca, uid))) return undefined;
   const authorities = isEnabled ? authoritiesOf(deps.caches, guest, additionalCas) : "";
   if (known?.authorities === authorities) return known;
   if (!deps.isLeader()) return undefined;

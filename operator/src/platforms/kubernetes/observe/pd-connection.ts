@@ -149,7 +149,7 @@ export function observeAdministrator(
   const { cert } = credentialsOf(deps, objects) ?? {};
   if (cert === undefined) return {};
   try {
-    const { notBeforeMs } = describeCertificate(cert);
+    const notBeforeMs = describeCertificate(cert).issuedAtMs;
     return { administrator: { name: clientSecretName(objects.identity), notBeforeMs } };
   } catch {
     return {}; // this reconcile replaces an unreadable certificate

@@ -1,7 +1,7 @@
-// A key-value store over HTTP: GET, PUT and DELETE of /KEY. It reads where the cluster is, and with what it may
-// connect, from the Secret NAME-client, which is mounted at RHEA_CLIENT_DIR. Certificates are read again when the
-// operator renews them.
-import { existsSync, readFileSync } from "node:fs";
+// A key-value store over HTTP: GET, PUT and DELETE of /KEY, stored as app/KEY. It reads where the cluster is, and with
+// what it may connect, from the Secret of the user app, which is mounted at RHEA_CLIENT_DIR. Certificates are read
+// again when the operator renews them.
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import process from "node:process";
@@ -16,12 +16,13 @@ const kv = await connect({
   pd: read("addresses").split(","),
   stores: JSON.parse(read("cluster.json")).stores, // for a start while PD is down
   clusterId: Number(read("clusterId")),
-  ...(existsSync(tls.caFile) ? { tls } : {}), // a cluster with tls.enabled: false has no certificates
+  tls,
 });
 
 async function answer(request) {
-  const key = decodeURIComponent(new URL(request.url, "http://app").pathname.slice(1));
-  if (key === "") return [200, "GET, PUT or DELETE /KEY\n"];
+  const path = decodeURIComponent(new URL(request.url, "http://app").pathname);
+  if (path === "/") return [200, "GET, PUT or DELETE /KEY\n"];
+  const key = `app${path}`;
   switch (request.method) {
     case "GET": {
       const value = await kv.get(key);
@@ -43,7 +44,8 @@ const server = createServer((request, response) => {
     .catch((error) => [503, `${error.code ?? "INTERNAL"}: ${error.message}\n`])
     .then(([status, body]) => response.writeHead(status).end(body));
 });
-server.listen(8080, () => console.log("app: serves on port 8080"));
+// It has no login, so only this pod and `kubectl port-forward` may reach it.
+server.listen(8080, "127.0.0.1", () => console.log("app: serves on port 8080"));
 
 process.once("SIGTERM", () => {
   server.close(() => void kv.close());

@@ -1,4 +1,4 @@
-# Runs app.mjs as a Deployment that mounts the demo-client Secret: kubectl apply -f examples/app/app.yaml
+# Runs app.mjs as a Deployment that mounts the Secret of the user app. README.md creates that user.
 # It uses the Rhea image, which includes Node and the client library, so there is nothing to build. For your own application, build
 # an image that depends on @rhea/client and copy the `client` volume from here.
 apiVersion: v1
@@ -7,10 +7,10 @@ metadata:
   name: rhea-app
 data:
   app.mjs: |
-    // A key-value store over HTTP: GET, PUT and DELETE of /KEY. It reads where the cluster is, and with what it may
-    // connect, from the Secret NAME-client, which is mounted at RHEA_CLIENT_DIR. Certificates are read again when the
-    // operator renews them.
-    import { existsSync, readFileSync } from "node:fs";
+    // A key-value store over HTTP: GET, PUT and DELETE of /KEY, stored as app/KEY. It reads where the cluster is, and with
+    // what it may connect, from the Secret of the user app, which is mounted at RHEA_CLIENT_DIR. Certificates are read
+    // again when the operator renews them.
+    import { readFileSync } from "node:fs";
     import { createServer } from "node:http";
     import { join } from "node:path";
     import process from "node:process";
@@ -25,12 +25,13 @@ data:
       pd: read("addresses").split(","),
       stores: JSON.parse(read("cluster.json")).stores, // for a start while PD is down
       clusterId: Number(read("clusterId")),
-      ...(existsSync(tls.caFile) ? { tls } : {}), // a cluster with tls.enabled: false has no certificates
+      tls,
     });
 
     async function answer(request) {
-      const key = decodeURIComponent(new URL(request.url, "http://app").pathname.slice(1));
-      if (key === "") return [200, "GET, PUT or DELETE /KEY\n"];
+      const path = decodeURIComponent(new URL(request.url, "http://app").pathname);
+      if (path === "/") return [200, "GET, PUT or DELETE /KEY\n"];
+      const key = `app${path}`;
       switch (request.method) {
         case "GET": {
           const value = await kv.get(key);
@@ -52,7 +53,8 @@ data:
         .catch((error) => [503, `${error.code ?? "INTERNAL"}: ${error.message}\n`])
         .then(([status, body]) => response.writeHead(status).end(body));
     });
-    server.listen(8080, () => console.log("app: serves on port 8080"));
+    // It has no login, so only this pod and `kubectl port-forward` may reach it.
+    server.listen(8080, "127.0.0.1", () => console.log("app: serves on port 8080"));
 
     process.once("SIGTERM", () => {
       server.close(() => void kv.close());
@@ -66,7 +68,6 @@ metadata:
   labels:
     app.kubernetes.io/name: rhea-app
 spec:
-  replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: rhea-app
@@ -86,11 +87,12 @@ spec:
         - name: app
           image: rhea:0.5.0
           command: [node, /opt/rhea/app/app.mjs]
-          ports:
-            - { name: http, containerPort: 8080 }
-          readinessProbe:
-            httpGet: { path: /, port: http }
+          startupProbe: # the kubelet cannot reach the pod's loopback address
+            exec:
+              command: [node, -e, "fetch('http://127.0.0.1:8080/')"]
             periodSeconds: 2
+            timeoutSeconds: 10
+            failureThreshold: 60
           resources:
             requests: { cpu: 50m, memory: 64Mi }
             limits: { memory: 256Mi }
@@ -104,18 +106,8 @@ spec:
       volumes:
         - name: client
           secret:
-            secretName: demo-client
+            secretName: demo-user-app
             defaultMode: 0440
         - name: program
           configMap:
             name: rhea-app
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: rhea-app
-spec:
-  selector:
-    app.kubernetes.io/name: rhea-app
-  ports:
-    - { name: http, port: 80, targetPort: http }

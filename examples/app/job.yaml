@@ -1,4 +1,4 @@
-# Writes a key and reads it back with rheactl, using the demo-client Secret: kubectl apply -f examples/app/job.yaml
+# Writes a key and reads it back with rheactl, as the user app. README.md creates that user.
 # cluster.json lists the addresses and the certificate files next to it.
 apiVersion: batch/v1
 kind: Job
@@ -23,7 +23,7 @@ spec:
       initContainers:
         - name: put
           image: rhea:0.5.0
-          command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, put, greeting, hello]
+          command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, put, app/greeting, hello]
           resources:
             requests: { cpu: 10m, memory: 64Mi }
             limits: { memory: 256Mi }
@@ -36,7 +36,7 @@ spec:
       containers:
         - name: get
           image: rhea:0.5.0
-          command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, get, greeting]
+          command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, get, app/greeting]
           resources:
             requests: { cpu: 10m, memory: 64Mi }
             limits: { memory: 256Mi }
@@ -49,5 +49,5 @@ spec:
       volumes:
         - name: client
           secret:
-            secretName: demo-client
+            secretName: demo-user-app
             defaultMode: 0440

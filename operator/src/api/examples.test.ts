@@ -92,4 +92,10 @@ describe("example application", () => {
     const [config] = parseAllDocuments(read("app/app.yaml")).map((document) => document.toJS() as ConfigMap);
     assert.equal(config?.data["app.mjs"], read("app/app.mjs"));
   });
+
+  it("mounts no administrator's Secret, and listens only on loopback", () => {
+    for (const file of ["app/app.yaml", "app/job.yaml"])
+      assert.deepEqual(read(file).match(/secretName: .*/g), ["secretName: demo-user-app"]);
+    assert.match(read("app/app.mjs"), /server\.listen\(8080, "127\.0\.0\.1"/);
+  });
 });

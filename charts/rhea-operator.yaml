@@ -4177,9 +4177,9 @@ spec:
                 type: string
               tokenTTL:
                 description: How long the token of a password login is valid, such
-                  as 5m or 1h. With 0s, tokens do not expire. A change invalidates
-                  all tokens. If unset, the keyspace keeps the setting it has; a new
-                  one gets 0s.
+                  as 5m or 1h. With 0s, a token expires once it has not been used
+                  for five minutes, as in etcd. A change invalidates all tokens. If
+                  unset, the keyspace keeps the setting it has; a new one gets 0s.
                 pattern: ^([0-9]{1,6}[sm]|[0-9]{1,4}h|[0-9]{1,3}d){1,3}$
                 type: string
               weight:
@@ -4880,4 +4880,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 6647fe81832a440da26e4081f877c084740c3cd0671be5780810f8242f450708
+# checksum: b2b8422585f8c92ed4bc2e09c6b1f1ff7c7f6312f51813e6c3731969726c203b

@@ -14,7 +14,7 @@ function withSettings(command: Command, isNew = true): Command {
     .option("--progress-interval <time>", `between progress notifications to watches${byDefault("10m")}`)
     .option("--max-request-bytes <size>", `the largest write, 1Ki to 10Mi${byDefault("1.5Mi")}`)
     .option("--max-txn-ops <n>", `operations in each list of a transaction, 1 to 4096${byDefault("128")}`)
-    .option("--token-ttl <time>", `how long a login's token is valid, 0: it does not expire${byDefault("0")}`)
+    .option("--token-ttl <time>", `how long a login's token is valid, 0: until it is idle for 5m${byDefault("0")}`)
     .option("--client-ca <file>", "with TLS: its clients' CAs; one not named after the keyspace is a shared CA")
     .option(
       "--client-names <names>",

@@ -46,8 +46,8 @@ import { SERVICE_METHODS } from "./local-services/methods.js";
 import { ServiceCall, type ServiceMethod } from "./local-services/service-call.js";
 import type { Identity } from "./state/client-access.js";
 import { describe } from "./state/manage.js";
-import { hasExpired, unlessExpired } from "./state/tokens.js";
 import { ERRORS, type EtcdError } from "./status.js";
+import { TokenExpiry } from "./token-expiry.js";
 
 const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
 const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyUrl: "", dialedUrl: "" };
@@ -70,6 +70,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
   routes: KeyspaceRoutes | undefined;
   readonly #admission: AdmissionController;
   readonly #passwords: Passwords;
+  readonly #tokens: TokenExpiry;
   readonly #heap: HeapGuard;
   readonly #pressure: MemoryPressure;
   readonly #management: Management;
@@ -96,6 +97,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
     this.locator = new Locator(host, this.links, (name) => this.#locate(name));
     this.#admission = admission;
     this.#passwords = new Passwords(host.rng, host.bcrypt);
+    this.#tokens = new TokenExpiry(host);
     this.#heap = new HeapGuard(host);
     this.#pressure = new MemoryPressure(host);
     this.#management = new Management(
@@ -302,7 +304,10 @@ export class Keyspaces implements Authenticator, RoutingContext {
     const tenant = this.#admission.tenant("keyspace", keyspace);
     const withoutToken = { keyspace, tenant, caller: { ...identity, token: "", route: null } };
     const onRefused = (path: string, { code }: Status): void => this.host.onCallEnded?.(path, code, 0);
-    const serve = (call: Call, token = unlessExpired(call.token, this.host.clock)): CallListener => {
+    // With an invalid token in place of an expired one, each method answers as etcd does: a login ignores it, a watcher
+    // is cancelled, and it passes while auth is off.
+    const unlessExpired = (token: string): string => (this.#tokens.use(keyspace, token) ? token : "expired");
+    const serve = (call: Call, token = unlessExpired(call.token)): CallListener => {
       const { path } = call;
       const method = METHODS.get(path) ?? SERVICE_METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
@@ -360,7 +365,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
     const onFinished = (): void => void this.#streams.delete(stream);
     const acceptsWatches = () => this.#refusal(tenant, WATCH_PATH) === undefined;
     const hasLeader = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
-    const hasTokenExpired = () => hasExpired(origin.caller?.token ?? "", this.host.clock);
+    const hasTokenExpired = () => !this.#tokens.use(keyspace, origin.caller?.token ?? "");
     const stream =
       call.path === WATCH_PATH
         ? new WatchCall(call, {

@@ -32,7 +32,7 @@ metadata:
   name: tenant-a
 spec:
   clusterName: demo
-  tokenTTL: 15m # for password logins; if unset, tokens do not expire
+  tokenTTL: 15m # for password logins; if unset, tokens expire only when idle
 ---
 apiVersion: rheakv.io/v1alpha1
 kind: RheaBackup

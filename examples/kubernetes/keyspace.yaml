@@ -17,7 +17,7 @@ spec:
   clusterName: demo
   quota: 2Gi
   history: 1h
-  tokenTTL: 15m # for password logins; if unset, tokens do not expire
+  tokenTTL: 15m # for password logins; if unset, tokens expire only when idle
   weight: 1 # its share of a busy store, up to 100
   secretName: tenant-a-etcd # the default
   deletionPolicy: Retain # Delete removes the data together with this object

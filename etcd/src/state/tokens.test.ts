@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
 import { eventsOf } from "../testing/caller.js";
 import { Rig } from "../testing/test-cluster.js";
+import { TOKEN_IDLE_MS } from "../token-expiry.js";
 
 const BAD_TOKEN = "16 etcdserver: invalid auth token";
 const ROOT = { name: "root", password: "pw" };
@@ -48,11 +49,28 @@ describe("a keyspace's login token @slow", () => {
     assert.match((await watch.send({ createRequest: KEY }).answer()).error ?? "", /^14 .*token has expired/);
   });
 
-  it("is permanent without a lifetime, and ends for good when the lifetime changes", async () => {
+  it("lasts while it is used if there is no lifetime, and expires on each store after five idle minutes", async () => {
     const { rig, client, logIn, first } = await start(0);
+    const errorAt = async (storeId: number, options = first) =>
+      (await rig.at(storeId).ask("Range", KEY, options)).error;
+    for (let at = 0; at < 2; at++) {
+      await rig.time.advance(TOKEN_IDLE_MS - 1_000);
+      await client.must("Put", KEY, first);
+    }
+    assert.equal(await errorAt(1), BAD_TOKEN);
+    await rig.time.advance(TOKEN_IDLE_MS);
+    const second = await logIn(first.token);
+    const redated = first.token?.replace(/\.\d+\./, /\.\d+\./.exec(second.token ?? "")?.[0] ?? "");
+    for (const token of [redated, first.token, first.token?.replace(/\.\d+\./, ".")])
+      assert.equal(await errorAt(4, { token }), BAD_TOKEN);
+    for (const storeId of [1, 2, 4]) await rig.at(storeId).must("Range", KEY, second);
+  });
+
+  it("ends for good when the lifetime changes", async () => {
+    const { rig, client, first } = await start(0);
     const watch = await client.watch(KEY, first);
     await setTtl(rig, 0);
-    assert.deepEqual(await logIn(), first);
+    await client.must("Range", KEY, first);
     for (const ttlMs of [TTL_MS, 0]) {
       await setTtl(rig, ttlMs);
       assert.equal((await client.ask("Range", KEY, first)).error, BAD_TOKEN);

@@ -1,16 +1,20 @@
 /**
- * Login tokens: `USER.SIGNATURE`, or `USER.EXPIRY.SIGNATURE` in a keyspace with a token lifetime. Apply must not read a
- * clock, so replicas check only the signature, and the store that has the connection checks the expiry. Tokens enter
- * the log with their writes, so changing the format or the signed bytes needs a feature level.
+ * Login tokens: `USER.TIME.SIGNATURE`. Apply must not read a clock, so replicas check only the signature, and the store
+ * that has the connection checks the expiry (`../token-expiry.ts`). Tokens enter the log with their writes, so changing
+ * the format or the signed bytes needs a feature level.
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import type { Clock } from "@rhea/common";
 import { KeyspaceState as Phase, type KeyspaceUser, type ManageKeyspaceRequest } from "@rhea/proto";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 
 const FORM = /^([\w-]*)\.(?:(\d{1,16})\.)?[\w-]{43}$/;
 const SIGNATURE_LENGTH = 43;
+/**
+ * TIME is the expiry in a keyspace with a token lifetime, and otherwise this plus the time of the login. A release that
+ * knows only expiries reads that as the far future, and its own tokens have no TIME.
+ */
+const ISSUED_AT_OFFSET = 9e15;
 const MIN_TTL_MS = 1_000;
 
 function signed(state: KeyspaceState, claims: string, { password }: KeyspaceUser): string {
@@ -20,8 +24,8 @@ function signed(state: KeyspaceState, claims: string, { password }: KeyspaceUser
 /** The token is valid on every replica until it expires, the password or the lifetime changes, or auth is disabled. */
 export function tokenFor(state: KeyspaceState, name: string, user: KeyspaceUser, wallMs: number): string {
   const ttlMs = state.record.settings?.tokenTtlMs ?? 0;
-  const expiry = ttlMs === 0 ? "" : `${Math.floor(wallMs) + ttlMs}.`;
-  return signed(state, `${Buffer.from(name).toString("base64url")}.${expiry}`, user);
+  const time = Math.floor(wallMs) + (ttlMs === 0 ? ISSUED_AT_OFFSET : ttlMs);
+  return signed(state, `${Buffer.from(name).toString("base64url")}.${time}.`, user);
 }
 
 /** The user that a token names, unverified. Undefined unless it has the form of {@link tokenFor}. */
@@ -40,17 +44,12 @@ export function userOfToken(state: KeyspaceState, token: string): string {
   return name;
 }
 
-export function hasExpired(token: string, clock: Clock): boolean {
-  const expiry = FORM.exec(token)?.[2];
-  return expiry !== undefined && Number(expiry) <= clock.wallMs();
-}
-
-/**
- * Replaces an expired token by an invalid one. Each method then answers as etcd does: a login ignores it, a watcher is
- * cancelled, and it passes while auth is off.
- */
-export function unlessExpired(token: string, clock: Clock): string {
-  return hasExpired(token, clock) ? "expired" : token;
+/** What a token says of its expiry, unverified, in Unix ms. Undefined unless it has the form of {@link tokenFor}. */
+export function timesOf(token: string): { expiresAtMs: number } | { issuedAtMs: number } | undefined {
+  const match = FORM.exec(token);
+  if (match === null) return undefined;
+  const time = Number(match[2] ?? ISSUED_AT_OFFSET);
+  return time < ISSUED_AT_OFFSET ? { expiresAtMs: time } : { issuedAtMs: time - ISSUED_AT_OFFSET };
 }
 
 /** Validates a new lifetime before it is proposed. */

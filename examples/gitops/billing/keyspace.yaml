@@ -6,4 +6,4 @@ metadata:
 spec:
   clusterName: demo
   clusterNamespace: rhea
-  tokenTTL: 15m # for password logins; if unset, tokens do not expire
+  tokenTTL: 15m # for password logins; if unset, tokens expire only when idle

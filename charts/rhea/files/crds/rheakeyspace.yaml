@@ -129,7 +129,7 @@ spec:
                   description: Admits clients without a certificate while the keyspace has auth enabled. They must use its own port or server name. Defaults to false.
                   type: boolean
                 tokenTTL:
-                  description: How long the token of a password login is valid, such as 5m or 1h. With 0s, tokens do not expire. A change invalidates all tokens. If unset, the keyspace keeps the setting it has; a new one gets 0s.
+                  description: How long the token of a password login is valid, such as 5m or 1h. With 0s, a token expires once it has not been used for five minutes, as in etcd. A change invalidates all tokens. If unset, the keyspace keeps the setting it has; a new one gets 0s.
                   type: string
                   pattern: "^([0-9]{1,6}[sm]|[0-9]{1,4}h|[0-9]{1,3}d){1,3}$"
                 revokeCertificatesBefore:

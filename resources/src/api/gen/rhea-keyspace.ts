@@ -31,7 +31,7 @@ export interface RheaKeyspaceSpec {
   readonly maxTxnOps?: number;
   /** Admits clients without a certificate while the keyspace has auth enabled. They must use its own port or server name. Defaults to false. */
   readonly passwordLogin?: boolean;
-  /** How long the token of a password login is valid, such as 5m or 1h. With 0s, tokens do not expire. A change invalidates all tokens. If unset, the keyspace keeps the setting it has; a new one gets 0s. */
+  /** How long the token of a password login is valid, such as 5m or 1h. With 0s, a token expires once it has not been used for five minutes, as in etcd. A change invalidates all tokens. If unset, the keyspace keeps the setting it has; a new one gets 0s. */
   readonly tokenTTL?: string;
   /** Replaces the operator's CA for this keyspace if it was created before this time (RFC 3339). That revokes all its certificates, closes their connections, and puts a new one in the Secret. Set it to the current time. Removing it does not undo the revocation. */
   readonly revokeCertificatesBefore?: string;
@@ -258,7 +258,7 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "boolean"
         },
         "tokenTTL": {
-          "description": "How long the token of a password login is valid, such as 5m or 1h. With 0s, tokens do not expire. A change invalidates all tokens. If unset, the keyspace keeps the setting it has; a new one gets 0s.",
+          "description": "How long the token of a password login is valid, such as 5m or 1h. With 0s, a token expires once it has not been used for five minutes, as in etcd. A change invalidates all tokens. If unset, the keyspace keeps the setting it has; a new one gets 0s.",
           "type": "string",
           "pattern": "^([0-9]{1,6}[sm]|[0-9]{1,4}h|[0-9]{1,3}d){1,3}$"
         },

@@ -1,5 +1,5 @@
 /** Sends a command on several keys that is atomic, and therefore never divided. */
-import { type CommandResult } from "@rhea/proto";
+import type { CommandResult } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { covers, type Route } from "../routing/route.js";
 import { Operation, type OperationInit } from "../sending/operation.js";

@@ -7,13 +7,7 @@
  * finishes an interrupted deletion. A removed cluster id is never admitted again.
  */
 import { RheaError, TaskQueue, type Caller } from "@rhea/common";
-import {
-  type AddGuestRequest,
-  type GuestInfoInit,
-  type PdGuestRecord,
-  type PdLoss,
-  type RemoveGuestRequest,
-} from "@rhea/proto";
+import type { AddGuestRequest, GuestInfoInit, PdGuestRecord, PdLoss, RemoveGuestRequest } from "@rhea/proto";
 import type { Coordinator } from "./coordinator.js";
 import { Guest, type GuestOptions } from "./guest.js";
 

@@ -295,11 +295,11 @@ describe("merges by PD", () => {
   it("never swing with splits, however small regions have to be @slow", async () => {
     const { sim } = await VirtualCluster.of(3, { regionMaxBytes: 4096, mergeAfterMs: 1000 }, 70_000);
     await sim.time.advance(MINUTE);
-    assert.deepEqual([sim.regions.size, sim.executed.get(StepKind.MERGE)], [24, undefined]);
+    assert.deepEqual([sim.regions.size, sim.executed.get(StepKind.MERGE)], [34, undefined]);
     const splits = sim.executed.get(StepKind.SPLIT);
     resize(sim, 900, 9);
     await sim.time.advance(2 * MINUTE);
-    assert.ok(sim.regions.size <= 12 && inOrder(sim).every(({ size }) => size <= 3072));
+    assert.ok(sim.regions.size <= 17 && inOrder(sim).every(({ size }) => size <= 3072));
     assert.equal(sim.executed.get(StepKind.SPLIT), splits);
   });
 

@@ -7,7 +7,7 @@
  * until it has applied the entry again.
  */
 import { toLatin1 } from "@rhea/common";
-import { type Command, type Extent } from "@rhea/proto";
+import type { Command, Extent } from "@rhea/proto";
 import { createYielder } from "../base/time-slices.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";

@@ -3,7 +3,7 @@
  * because it reaches only its own user's keys.
  */
 import { RheaError } from "@rhea/common";
-import { type Command } from "@rhea/proto";
+import type { Command } from "@rhea/proto";
 import { applied } from "./decision.js";
 
 function check({ idempotency }: Command): void {

@@ -4,7 +4,7 @@
  * {@link RegionChanges.oldest} on.
  */
 import { InvariantError, overlaps, type KeyRange } from "@rhea/common";
-import { type KeepChanges } from "@rhea/proto";
+import type { KeepChanges } from "@rhea/proto";
 import type { ExpiryHint } from "../expiry/expiry-hint.js";
 import { isBefore, positionAt, type LogPosition } from "../../format/changes.js";
 import type { Recording, RecordingLease, Segment } from "../../format/region-record.js";

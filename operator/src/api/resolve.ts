@@ -154,7 +154,12 @@ export interface DesiredCluster {
   /** The users, without the fields that PD does not store. */
   readonly users: readonly Omit<UserSpec, "secretNamespaces" | "serviceAccounts" | "revokeCertificatesBefore">[];
   /** The certificates to revoke: the administrator's where `user` is absent. `beforeMs` may be in the future. */
-  readonly revocations: readonly { readonly user?: string; readonly beforeMs: number }[];
+  readonly revocations: readonly {
+    readonly user?: string;
+    readonly beforeMs: number;
+    /** It follows from `secretNamespaces`, and waits until the remaining pods have the new certificate. */
+    readonly isDeferred?: true;
+  }[];
   readonly gateway?: DesiredGateway;
   /** Absent: no keyspace is served. */
   readonly etcd?: DesiredEtcd;

@@ -12,6 +12,8 @@ import type { Context } from "./store-health.js";
 
 /** Beyond this, removed users get no entry, which leaves capacity for the revocations in the spec. */
 const MAX_AUTOMATIC = MAX_REVOCATIONS - 1_024;
+/** Time to issue the new certificate, and for the kubelets to refresh it. */
+const DEFERRAL_MS = 150_000;
 
 /**
  * `list` includes the users that PD still has and the spec does not. Send it in the same update that removes those
@@ -30,7 +32,8 @@ export function planRevocations(
   };
   const list: Revocation[] = [];
   const blocked: Blocked[] = [];
-  for (const { user, beforeMs } of desired.revocations) {
+  for (const { user, beforeMs, isDeferred } of desired.revocations) {
+    if (isDeferred && wallMs < beforeMs + DEFERRAL_MS) continue;
     const wanted = { role: user === undefined ? "admin" : "client", name: user ?? administrator.name, beforeMs };
     if (beforeMs <= known.beforeMs(wanted)) continue;
     const obstacle = obstacleTo(wanted);

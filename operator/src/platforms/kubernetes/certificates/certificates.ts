@@ -35,6 +35,7 @@ import { isForeign, isOwnedByPredecessor, type ClusterObjects } from "../observe
 import { trustOfKeyspaces } from "../keyspaces/trust.js";
 import { collectIssued, notIssued, syncRequests } from "./issuer-requests.js";
 import { desiredLeaves } from "./leaf-certificates.js";
+import { withRecipients } from "./recipients.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { retainableSecrets, withRetention } from "../execute/retention.js";
 import { pdTrustOf, externalTrustBundles } from "../observe/shared-pd.js";
@@ -106,7 +107,8 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const externalTrust = [...externalTrustBundles(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
   const request = { caName, wanted, rotateCa, rotateCertificates, externalTrust };
   const versions = [...live, ...surplus].map(([name, { metadata }]) => `${name}@${metadata?.resourceVersion ?? ""}`);
-  const cacheKey = JSON.stringify([versions, request, userCa?.content, desired.tls, identity.uid]);
+  const recipients = objects.object.spec.users?.map(({ secretNamespaces }) => secretNamespaces);
+  const cacheKey = JSON.stringify([versions, request, userCa?.content, desired.tls, identity.uid, recipients]);
   const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
   const missing = () => wanted.map(({ name }) => name).filter((name) => !contents.has(name));
   const known = reconcilerState.certificates;
@@ -201,14 +203,15 @@ function contentOf(secret: Pick<Secret, "data" | "metadata">): SecretContent {
 }
 
 async function writeSecret(
-  { objects, writer }: ReconcileContext,
+  { objects, writer, times: { wallMs } }: ReconcileContext,
   { name, data, annotations }: SecretWrite,
   live: Secret | undefined,
 ): Promise<void> {
   const { identity } = objects;
   const isClient = name === clientSecretName(identity) || name.startsWith(userSecretName(identity, ""));
   const all = isClient ? { ...data, ...clientFiles(identity, true) } : data;
-  const secret = withRetention(objects, buildSecret(identity, name, all, annotations));
+  const noted = withRecipients(annotations, objects, { name, secret: live, wallMs });
+  const secret = withRetention(objects, buildSecret(identity, name, all, noted));
   const resourceVersion = live?.metadata?.resourceVersion;
   // All trust depends on the CA, so its write is conditional on the resourceVersion.
   const isAuthority = name === caSecretName(identity) && resourceVersion !== undefined;
@@ -218,9 +221,9 @@ async function writeSecret(
   );
 }
 
-/** The addresses beside the certificate may have to change while the certificate stays. */
+/** The addresses beside the certificate, and its recipients, may have to change while the certificate stays. */
 async function syncClientFiles(
-  { objects, writer }: ReconcileContext,
+  { objects, writer, times: { wallMs } }: ReconcileContext,
   name: string,
   secret: Secret | undefined,
   content: SecretContent | undefined,
@@ -229,7 +232,8 @@ async function syncClientFiles(
   const { identity } = objects;
   const { "ca.crt": ca = "", "tls.crt": cert = "", "tls.key": key = "" } = content.data;
   const data = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, ...clientFiles(identity, true) };
-  const wanted = withRetention(objects, buildSecret(identity, name, data, content.annotations));
+  const annotations = withRecipients(content.annotations, objects, { name, secret, wallMs });
+  const wanted = withRetention(objects, buildSecret(identity, name, data, annotations));
   await ensureObject(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
 }
 

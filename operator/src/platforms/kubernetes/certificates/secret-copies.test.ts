@@ -15,7 +15,11 @@ function setUp() {
   const deps = { ...api, isLeader: () => true, clock: { monotonicMs: () => nowMs } } as unknown as PlatformDeps;
   return {
     api,
-    issue: (text: string) => api.put(RESOURCES.secrets, buildSecret(api.objects().identity, NAME, { "tls.crt": text })),
+    issue: (text: string) =>
+      api.put(
+        RESOURCES.secrets,
+        buildSecret(api.objects().identity, NAME, { "tls.crt": text }, { "rheakv.io/copied-to": "team" }),
+      ),
     request: (namespace: string, from: string) =>
       api.put(RESOURCES.secrets, { metadata: { name: NAME, namespace, annotations: { "rheakv.io/copy-from": from } } }),
     copied: () => secretTexts(api.get(RESOURCES.secrets, NAME, "team") ?? {})["tls.crt"],

@@ -8,6 +8,7 @@ import { RheaError } from "@rhea/common";
 import { RESOURCES, keyOf, type Secret } from "../../../kube/index.js";
 import type { Blocked } from "../../../plan/index.js";
 import { gatewayName, tlsSecretName, userSecretName } from "../../../specs/index.js";
+import { recipientsOf } from "./recipients.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { retainableSecrets } from "../execute/retention.js";
 import { isSubset } from "../subset.js";
@@ -58,7 +59,7 @@ function userCopies({ deps, objects }: Context): Map<string, Copy> {
       const source = sources.get(name);
       if (source === undefined) return []; // not issued yet
       return secretNamespaces
-        .filter((namespace) => namespace !== identity.namespace)
+        .filter((namespace) => recipientsOf(source).includes(namespace))
         .map((namespace) => {
           const alternative = `remove ${namespace} from spec.users[].secretNamespaces`;
           return [`${namespace}/${name}`, { source, namespace, what: "the user's certificate", alternative }] as const;

@@ -12,6 +12,7 @@ import {
   type Component,
   type PodSettings,
 } from "../../../specs/index.js";
+import { withdrawalsOf } from "../certificates/recipients.js";
 import { clusterIdOf } from "./cluster-id.js";
 import type { Caches, OperatorSettings, RheaClusterObject, RheaStoreObject } from "../deps.js";
 import { SHARED_PD_FINALIZER, guestsOf } from "./guests-of.js";
@@ -91,7 +92,9 @@ export function gatherObjects(
   if (name === undefined || namespace === undefined || uid === undefined)
     throw new RheaError("KUBE_API", `RheaCluster ${key} has no name, namespace or uid`);
   const cluster = { ...object, metadata: { ...object.metadata, name } } as RheaCluster;
-  const resolved = resolveCluster(cluster, generation, settings);
+  const ofSpec = resolveCluster(cluster, generation, settings);
+  const withdrawals = withdrawalsOf(caches, { identity: { name, namespace }, object });
+  const resolved = { ...ofSpec, revocations: [...ofSpec.revocations, ...withdrawals] };
   // A deleted cluster is reconciled only while others still use its PD.
   const desired = object.metadata?.deletionTimestamp === undefined ? resolved : { ...resolved, suspend: true };
   const pdCluster = object.spec.pd?.cluster;

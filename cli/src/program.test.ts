@@ -432,6 +432,7 @@ describe("rheactl", () => {
     admin.clusterInfo = async () => ({
       clusterId: 1,
       bootstrapped: true,
+      bootstrappedAt: 0,
       featureLevel: 1,
       members: [],
       version: "0.1.0",
@@ -456,7 +457,7 @@ describe("rheactl", () => {
 
   describe("pd rebuild", () => {
     const survey = (change: Partial<PdSurvey> = {}): PdSurvey => ({
-      loss: { since: 5, evidence: "store 2 holds data", rebuiltAt: 0, whole: false },
+      loss: { since: 5, evidence: "store 2 holds data", rebuiltAt: 0, whole: false, storesClusterId: 0 },
       regions: [],
       conflicts: [],
       stores: [],

@@ -53,6 +53,7 @@ export interface ReleaseCutResponse {
   needsLongerHold: boolean;
   restoring: boolean;
   wallMs: number;
+  skipped: SkippedRevisions | null;
 }
 export interface ReleaseCutResponseInit {
   readonly boot?: string | undefined;
@@ -61,8 +62,18 @@ export interface ReleaseCutResponseInit {
   readonly needsLongerHold?: boolean | undefined;
   readonly restoring?: boolean | undefined;
   readonly wallMs?: number | undefined;
+  readonly skipped?: SkippedRevisionsInit | null | undefined;
 }
 export declare const ReleaseCutResponse: MessageCodec<ReleaseCutResponse, ReleaseCutResponseInit>;
+export interface SkippedRevisions {
+  from: number;
+  to: number;
+}
+export interface SkippedRevisionsInit {
+  readonly from?: number | undefined;
+  readonly to?: number | undefined;
+}
+export declare const SkippedRevisions: MessageCodec<SkippedRevisions, SkippedRevisionsInit>;
 export interface CutReplica {
   regionId: number;
   peerId: number;
@@ -1803,6 +1814,7 @@ export interface ClusterInfoResponse {
   restore: PdRestore | null;
   restoredFrom: string;
   primaryCheck: PrimaryCheck;
+  bootstrappedAt: number;
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -1816,6 +1828,7 @@ export interface ClusterInfoResponseInit {
   readonly restore?: PdRestoreInit | null | undefined;
   readonly restoredFrom?: string | undefined;
   readonly primaryCheck?: PrimaryCheck | undefined;
+  readonly bootstrappedAt?: number | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
 export declare const PrimaryCheck: {
@@ -1866,12 +1879,14 @@ export interface PdLoss {
   evidence: string;
   rebuiltAt: number;
   whole: boolean;
+  storesClusterId: number;
 }
 export interface PdLossInit {
   readonly since?: number | undefined;
   readonly evidence?: string | undefined;
   readonly rebuiltAt?: number | undefined;
   readonly whole?: boolean | undefined;
+  readonly storesClusterId?: number | undefined;
 }
 export declare const PdLoss: MessageCodec<PdLoss, PdLossInit>;
 export interface RebuildRecordsRequest {
@@ -3375,11 +3390,13 @@ export interface AdmissionResponse {
   handshake: Handshake | null;
   later: KnownMembers[];
   logEnds: GroupLogEnd[];
+  isCopy: boolean;
 }
 export interface AdmissionResponseInit {
   readonly handshake?: HandshakeInit | null | undefined;
   readonly later?: readonly KnownMembersInit[] | undefined;
   readonly logEnds?: readonly GroupLogEndInit[] | undefined;
+  readonly isCopy?: boolean | undefined;
 }
 export declare const AdmissionResponse: MessageCodec<AdmissionResponse, AdmissionResponseInit>;
 export interface GroupLogEnd {

@@ -108,6 +108,7 @@ function readReleaseCutResponse(r) {
   let $needsLongerHold = false;
   let $restoring = false;
   let $wallMs = 0;
+  let $skipped = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -117,21 +118,43 @@ function readReleaseCutResponse(r) {
       case 32: $needsLongerHold = r.bool(); break;
       case 40: $restoring = r.bool(); break;
       case 48: $wallMs = r.uint64(); break;
+      case 58: { const end = r.enter(); $skipped = readSkippedRevisions(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring, wallMs: $wallMs };
+  return { boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring, wallMs: $wallMs, skipped: $skipped };
 }
-function writeReleaseCutResponse({ boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring, wallMs: $wallMs }, w = new Writer()) {
+function writeReleaseCutResponse({ boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring, wallMs: $wallMs, skipped: $skipped }, w = new Writer()) {
   if ($boot != null && $boot !== "") w.uint32(10).string($boot);
   if ($leaders != null) for (let i = 0; i < $leaders.length; i++) writeCutLeader($leaders[i], w.uint32(18).fork()).ldelim();
   if ($replicas != null) for (let i = 0; i < $replicas.length; i++) writeCutReplica($replicas[i], w.uint32(26).fork()).ldelim();
   if ($needsLongerHold != null && $needsLongerHold !== false) w.uint32(32).bool($needsLongerHold);
   if ($restoring != null && $restoring !== false) w.uint32(40).bool($restoring);
   if ($wallMs != null && $wallMs !== 0) w.uint32(48).uint64($wallMs);
+  if ($skipped != null) writeSkippedRevisions($skipped, w.uint32(58).fork()).ldelim();
   return w;
 }
 export const ReleaseCutResponse = { encode: writeReleaseCutResponse, decode: (bytes) => readReleaseCutResponse(readerOf(bytes)) };
+
+function readSkippedRevisions(r) {
+  let $from = 0;
+  let $to = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $from = r.uint64(); break;
+      case 16: $to = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { from: $from, to: $to };
+}
+function writeSkippedRevisions({ from: $from, to: $to }, w = new Writer()) {
+  if ($from != null && $from !== 0) w.uint32(8).uint64($from);
+  if ($to != null && $to !== 0) w.uint32(16).uint64($to);
+  return w;
+}
+export const SkippedRevisions = { encode: writeSkippedRevisions, decode: (bytes) => readSkippedRevisions(readerOf(bytes)) };
 
 function readCutReplica(r) {
   let $regionId = 0;
@@ -3228,6 +3251,7 @@ function readClusterInfoResponse(r) {
   let $restore = null;
   let $restoredFrom = "";
   let $primaryCheck = 0;
+  let $bootstrappedAt = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3242,12 +3266,13 @@ function readClusterInfoResponse(r) {
       case 162: { const end = r.enter(); $restore = readPdRestore(r); r.leave(end); break; }
       case 170: $restoredFrom = r.stringVerify(); break;
       case 176: $primaryCheck = r.int32(); break;
+      case 184: $bootstrappedAt = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck };
+  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt };
 }
-function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck }, w = new Writer()) {
+function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bootstrapped != null && $bootstrapped !== false) w.uint32(16).bool($bootstrapped);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(24).uint32($featureLevel);
@@ -3259,6 +3284,7 @@ function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootst
   if ($restore != null) writePdRestore($restore, w.uint32(162).fork()).ldelim();
   if ($restoredFrom != null && $restoredFrom !== "") w.uint32(170).string($restoredFrom);
   if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(176).int32($primaryCheck);
+  if ($bootstrappedAt != null && $bootstrappedAt !== 0) w.uint32(184).uint64($bootstrappedAt);
   return w;
 }
 export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (bytes) => readClusterInfoResponse(readerOf(bytes)) };
@@ -3345,6 +3371,7 @@ function readPdLoss(r) {
   let $evidence = "";
   let $rebuiltAt = 0;
   let $whole = false;
+  let $storesClusterId = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3352,16 +3379,18 @@ function readPdLoss(r) {
       case 18: $evidence = r.stringVerify(); break;
       case 24: $rebuiltAt = r.uint64(); break;
       case 32: $whole = r.bool(); break;
+      case 40: $storesClusterId = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { since: $since, evidence: $evidence, rebuiltAt: $rebuiltAt, whole: $whole };
+  return { since: $since, evidence: $evidence, rebuiltAt: $rebuiltAt, whole: $whole, storesClusterId: $storesClusterId };
 }
-function writePdLoss({ since: $since, evidence: $evidence, rebuiltAt: $rebuiltAt, whole: $whole }, w = new Writer()) {
+function writePdLoss({ since: $since, evidence: $evidence, rebuiltAt: $rebuiltAt, whole: $whole, storesClusterId: $storesClusterId }, w = new Writer()) {
   if ($since != null && $since !== 0) w.uint32(8).uint64($since);
   if ($evidence != null && $evidence !== "") w.uint32(18).string($evidence);
   if ($rebuiltAt != null && $rebuiltAt !== 0) w.uint32(24).uint64($rebuiltAt);
   if ($whole != null && $whole !== false) w.uint32(32).bool($whole);
+  if ($storesClusterId != null && $storesClusterId !== 0) w.uint32(40).uint64($storesClusterId);
   return w;
 }
 export const PdLoss = { encode: writePdLoss, decode: (bytes) => readPdLoss(readerOf(bytes)) };
@@ -6279,21 +6308,24 @@ function readAdmissionResponse(r) {
   let $handshake = null;
   let $later = [];
   let $logEnds = [];
+  let $isCopy = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $handshake = readHandshake(r); r.leave(end); break; }
       case 18: { const end = r.enter(); $later.push(readKnownMembers(r)); r.leave(end); break; }
       case 26: { const end = r.enter(); $logEnds.push(readGroupLogEnd(r)); r.leave(end); break; }
+      case 32: $isCopy = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { handshake: $handshake, later: $later, logEnds: $logEnds };
+  return { handshake: $handshake, later: $later, logEnds: $logEnds, isCopy: $isCopy };
 }
-function writeAdmissionResponse({ handshake: $handshake, later: $later, logEnds: $logEnds }, w = new Writer()) {
+function writeAdmissionResponse({ handshake: $handshake, later: $later, logEnds: $logEnds, isCopy: $isCopy }, w = new Writer()) {
   if ($handshake != null) writeHandshake($handshake, w.uint32(10).fork()).ldelim();
   if ($later != null) for (let i = 0; i < $later.length; i++) writeKnownMembers($later[i], w.uint32(18).fork()).ldelim();
   if ($logEnds != null) for (let i = 0; i < $logEnds.length; i++) writeGroupLogEnd($logEnds[i], w.uint32(26).fork()).ldelim();
+  if ($isCopy != null && $isCopy !== false) w.uint32(32).bool($isCopy);
   return w;
 }
 export const AdmissionResponse = { encode: writeAdmissionResponse, decode: (bytes) => readAdmissionResponse(readerOf(bytes)) };

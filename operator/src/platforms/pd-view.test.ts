@@ -11,6 +11,7 @@ describe("view of PD", () => {
         Promise.resolve({
           clusterId: 1,
           bootstrapped: true,
+          bootstrappedAt: 0,
           featureLevel: 1,
           members: [],
           config: null,
@@ -63,7 +64,7 @@ describe("view of PD", () => {
     };
     const pages = [Array.from({ length: 1_000 }, (_, i) => route(i + 1, i, i + 1)), [route(999, 998)]];
     const admin = {
-      clusterInfo: () => Promise.resolve({ bootstrapped: true, members: [] }),
+      clusterInfo: () => Promise.resolve({ bootstrapped: true, bootstrappedAt: 0, members: [] }),
       stores: () => Promise.resolve([]),
       operations: () => Promise.resolve([]),
       regions: () => Promise.resolve({ routes: pages.shift(), health: [] }),

@@ -43,7 +43,7 @@ export const PD_CONFIG = {
     values: ["new", "existing", "lost"],
     doc:
       'what an empty dataDir means: "new" a first start, "existing" a lost disk, "lost" that all members\' disks are lost: rheactl pd rebuild follows; ' +
-      "default: a first start",
+      "default: a first start, unless stores with data connect within 4 s",
   },
   awaitRestore: {
     type: "boolean",

@@ -20,6 +20,9 @@ import type { PD_CONFIG } from "./config-schema.js";
 import { loadPlugins } from "./load-plugins.js";
 import { statusPages } from "./status-pages.js";
 
+/** Longer than a running store takes to give up a call to a host that was down, and to call again. */
+const BOOTSTRAP_DELAY_MS = 4_000;
+
 /** The values of `rhea-pd`'s keys. */
 export type PdConfig = ConfigOf<typeof PD_CONFIG>;
 
@@ -77,6 +80,7 @@ export function memberConfigOf(config: PdConfig, logger: Logger): MemberConfig {
     copyOf: config.copyOf.map(Number),
     isExpected: config.initialState === "existing",
     beginsWithoutRecords: config.initialState === "lost",
+    bootstrapDelayMs: config.initialState === undefined ? BOOTSTRAP_DELAY_MS : 0,
     version: VERSION,
     featureLevel: FEATURE_LEVEL,
   };

@@ -51,6 +51,8 @@ export interface MemberConfig extends PortsConfig {
    * false.
    */
   readonly beginsWithoutRecords?: boolean;
+  /** How long a PD without stores waits for those of an existing cluster before it admits a new one. Default 0. */
+  readonly bootstrapDelayMs?: number;
   /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
   readonly awaitRestore?: boolean | undefined;
   readonly settings: ClusterSettings;
@@ -255,6 +257,8 @@ async function serve(
     trustGuests: (authorities) => ports?.trustGuests(authorities),
     checkAuthorities,
     awaitRestore: config.awaitRestore,
+    hasRandomId: config.clusterId === undefined,
+    bootstrapDelayMs: config.bootstrapDelayMs,
     beginsWithoutRecords: config.beginsWithoutRecords === true,
   });
   closers.keep(member);

@@ -5,6 +5,6 @@
  */
 export { findLossEvidence, classifyStore } from "./evidence.js";
 export { rebuildPlanToProto } from "./rebuild-plan-to-proto.js";
-export { ID_MARGIN, isIncomplete, planRebuild } from "./rebuild-plan.js";
+export { ID_MARGIN, isIncomplete, findUnrelatedStores, planRebuild } from "./rebuild-plan.js";
 export type { RebuildPlan } from "./rebuild-plan.js";
 export { StoreReports } from "./store-reports.js";

@@ -93,7 +93,7 @@ export function planRebuild(
     conflicts: [
       ...conflicts,
       ...chosen.conflicts,
-      ...foreignStores(trustedReports),
+      ...findUnrelatedStores(trustedReports),
       ...(gaps.length === 0 ? coveredRegions(trustedReports) : []),
     ],
     nextId: wasBootstrapped ? Math.max(highestId(storeReports, stores), nextId) + ID_MARGIN : nextId,
@@ -248,7 +248,7 @@ function wasMerged(source: RegionDescriptor, by: RegionDescriptor, storeReports:
  * Finds stores with data that no report places in the same cluster. An empty PD reuses ids, so a store that
  * bootstrapped a new cluster with it may have a real store's ids; only uuids distinguish them.
  */
-function foreignStores(storeReports: readonly StoreReport[]): string[] {
+export function findUnrelatedStores(storeReports: readonly StoreReport[]): string[] {
   const withData = storeReports.filter(({ held }) => held.some(({ confVer }) => confVer > 0));
   const storeLists = withData.map(({ store, knownStores }) => new Set([store, ...knownStores].map(({ uuid }) => uuid)));
   // A store whose version does not report its known stores proves nothing.

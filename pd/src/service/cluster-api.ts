@@ -58,11 +58,13 @@ export async function bootstrap(
   const region = regionFromProto(firstRegion);
   requireFirstRegion(region, coordinator);
   const restore = awaitRestore ? { backup: "", since: Math.floor(wallMs), atBootstrap: true } : null;
-  const hasWon = await records.bootstrap({ clusterId, firstRegion, createdAt: wallMs, restore });
+  const createdAt = Math.floor(wallMs);
+  const hasWon = await records.bootstrap({ clusterId, firstRegion, createdAt, restore });
   // A store may have shown meanwhile that the cluster exists and PD's metadata is lost.
   coordinator.loss.requireRecords();
   if (hasWon) {
     coordinator.isBootstrapped = true;
+    coordinator.bootstrappedAtMs = createdAt;
     coordinator.restoreGate.publish({ restore, restoredFrom: "" });
     coordinator.cluster.regions.put(region);
     coordinator.writeBehind.saveRegion(region);

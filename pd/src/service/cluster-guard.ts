@@ -3,7 +3,7 @@
  * only about itself. The check runs first, so that other callers do not even learn the leader's address.
  */
 import { RheaError, requireOwnName, type Caller, type RpcServer } from "@rhea/common";
-import { PdMethods, type PdGuestRecord, type PdHeader } from "@rhea/proto";
+import { PdMethods, type PdGuestRecord, type PdHeader, type PutStoreRequest, type Store } from "@rhea/proto";
 
 /**
  * Maximum length of a request's `origin` and `reason`. They are logged, and kept with each of the last thousand
@@ -16,6 +16,8 @@ export interface ServedClusters {
   readonly hostId: number;
   /** Resolves to undefined if the cluster is not an admitted guest. */
   guest(clusterId: number): Promise<PdGuestRecord | undefined>;
+  /** Called before a store that has held data is refused, because its cluster is not served here. */
+  onOtherCluster?(clusterId: number, store: Store): Promise<void>;
 }
 
 /** Every request to PD. */
@@ -23,12 +25,15 @@ export interface RequestWithHeader {
   readonly header: PdHeader | null;
 }
 
+/** What `PutStore` says about its caller. */
+type Registration = Partial<Pick<PutStoreRequest, "store" | "hasHistory">>;
+
 /**
  * Returns the id of the cluster that a request is for. Throws CLUSTER_MISMATCH unless that is served here, and the
  * caller belongs to it.
  */
 export async function requireCluster(
-  { header }: RequestWithHeader,
+  { header, store, hasHistory }: RequestWithHeader & Registration,
   caller: Caller | undefined,
   served: ServedClusters,
 ): Promise<number> {
@@ -44,6 +49,7 @@ export async function requireCluster(
   if (named === hostId) return named;
   const guest = await served.guest(named);
   if (guest === undefined) {
+    if (store && hasHistory === true) await served.onOtherCluster?.(named, store);
     throw refuse(
       `the request is for cluster ${named}, this PD serves cluster ${hostId}; one that takes the place of a PD whose data was lost ` +
         `is started with an empty dataDir, clusterId ${named} and initialState lost; a guest is admitted by rheactl pd clusters add`,

@@ -70,6 +70,8 @@ export class Coordinator {
   readonly logger: Logger;
   readonly leadingSinceMs: number;
   isBootstrapped: boolean;
+  /** The Unix time at which the cluster began empty. 0 before that, and after a rebuild of the records. */
+  bootstrappedAtMs: number;
   readonly #options: CoordinatorOptions;
   readonly #level: FeatureLevel;
   readonly #slowStores = new SlowStoreTracker(this);
@@ -86,6 +88,7 @@ export class Coordinator {
     const reportLogger = rateLimitedLogger(logger, options.clock); // for what a store's reports can cause
     const overrides = sanitizeOverrides(options.settings, persisted.config);
     this.isBootstrapped = persisted.bootstrap !== undefined;
+    this.bootstrappedAtMs = persisted.bootstrap?.firstRegion ? persisted.bootstrap.createdAt : 0;
     const nowMs = (this.leadingSinceMs = this.nowMs());
     const featureLevel = Math.max(persisted.featureLevel, MIN_LEVEL);
     this.cluster = createCluster(mergeSettings(options.settings, overrides), featureLevel);

@@ -214,5 +214,11 @@ function lossAtRegistration(
     );
   }
   if (hasData !== true) return undefined;
-  return { since, evidence: "the cluster had data before this PD admitted it", rebuiltAt: 0, whole: false };
+  return {
+    since,
+    evidence: "the cluster had data before this PD admitted it",
+    rebuiltAt: 0,
+    whole: false,
+    storesClusterId: 0,
+  };
 }

@@ -8,8 +8,18 @@ import { RheaError, type Logger } from "@rhea/common";
 import type { PdLoss, StoreToPd } from "@rhea/proto";
 import type { Cluster, StoreIdentity } from "../cluster/index.js";
 import type { IdAllocator, Records } from "../metadata/index.js";
-import { findLossEvidence, classifyStore, planRebuild, StoreReports, type RebuildPlan } from "../rebuild/index.js";
+import {
+  findLossEvidence,
+  findUnrelatedStores,
+  classifyStore,
+  planRebuild,
+  StoreReports,
+  type RebuildPlan,
+} from "../rebuild/index.js";
 import { retireStaleStore } from "./stale-store.js";
+
+/** A store that runs calls each of PD's members within this time. */
+const STORE_SILENCE_MS = 10_000;
 
 export interface MetadataLossOptions {
   readonly clusterId: number;
@@ -46,6 +56,8 @@ export class MetadataLoss {
   readonly announced = new Map<number, { readonly store: StoreIdentity; readonly atMs: number }>();
   readonly #options: MetadataLossOptions;
   readonly #foreignStores = new Set<string>();
+  /** By uuid: when a store with data last called under another cluster's id, in Unix time. */
+  readonly #otherClusterStores = new Map<string, number>();
   #state: PdLoss | undefined;
   #rebuilding: Promise<void> | undefined;
   #isSaving = false;
@@ -77,10 +89,42 @@ export class MetadataLoss {
 
   /** The problem and its remedy, for error messages. */
   describe(): string {
-    return (
-      `PD has lost its records (${this.#state?.evidence ?? ""}): the stores keep serving their data; ` +
-      "run rheactl pd rebuild (on Kubernetes: kubectl rhea pd NAME rebuild)"
-    );
+    const { evidence = "", storesClusterId = 0 } = this.#state ?? {};
+    const remedy =
+      storesClusterId === 0
+        ? "run rheactl pd rebuild (on Kubernetes: kubectl rhea pd NAME rebuild)"
+        : `start rhea-pd in an empty directory with --initial-state lost --cluster-id ${storesClusterId}, and run ` +
+          "rheactl pd rebuild; to give that data up instead, stop those stores and run rheactl pd rebuild here";
+    return `PD has lost its records (${evidence}): the stores keep serving their data; ${remedy}`;
+  }
+
+  /** Throws PD_RECORDS_LOST if the stores that can reach PD may be of two clusters, so that clients must use none. */
+  requireOneCluster(): void {
+    if (this.#state?.storesClusterId || findUnrelatedStores(this.storeReports.all()).length > 0) this.requireRecords();
+  }
+
+  /** Throws OPERATION_REFUSED while a rebuild would put an empty cluster in the place of one that runs. */
+  requireOtherClusterStopped(): void {
+    const { since = 0, storesClusterId = 0 } = this.#state ?? {};
+    const lastMs = Math.max(since, ...this.#otherClusterStores.values());
+    if (storesClusterId === 0 || this.#options.wallMs() - lastMs > STORE_SILENCE_MS) return;
+    const why = `stores of cluster ${storesClusterId} have called within ${STORE_SILENCE_MS / 1000} s`;
+    throw new RheaError("OPERATION_REFUSED", `${why}: ${this.describe()}`);
+  }
+
+  /**
+   * Called for a store with data that has another cluster's id, on a PD that has chosen its own id. That PD may have
+   * replaced the store's. The threshold is that of {@link classifyStore}, and a rebuild has settled the question.
+   */
+  async noteOtherCluster(clusterId: number, { storeId, name, uuid }: StoreIdentity): Promise<void> {
+    this.#otherClusterStores.set(uuid, this.#options.wallMs());
+    if (this.#state !== undefined || this.#otherClusterStores.size < this.#countStoresWithPeers()) return;
+    await this.declare(`store ${storeId} (${name}) holds data of cluster ${clusterId}`, clusterId);
+  }
+
+  #countStoresWithPeers(): number {
+    const { stores, regions } = this.#options.cluster;
+    return stores.all().filter(({ storeId }) => regions.usage(storeId).regionIds.size > 0).length;
   }
 
   /** Throws PD_RECORDS_LOST while the metadata is lost. */
@@ -100,8 +144,7 @@ export class MetadataLoss {
       wasRebuilt,
       nextId: ids.next,
       knownUuid: cluster.stores.get(store.storeId)?.uuid,
-      storesWithPeers: cluster.stores.all().filter(({ storeId }) => cluster.regions.usage(storeId).regionIds.size > 0)
-        .length,
+      storesWithPeers: this.#countStoresWithPeers(),
       foreignStores: this.#foreignStores.size - (this.#foreignStores.has(store.uuid) ? 1 : 0),
     });
     if (classification.kind === "lost") {
@@ -134,17 +177,17 @@ export class MetadataLoss {
   }
 
   /** Serves nothing from now on, notes durably that the metadata is lost, and ends this coordinator. */
-  async declare(evidence: string): Promise<void> {
+  async declare(evidence: string, storesClusterId = 0): Promise<void> {
     const { records, logger, wallMs, onChanged } = this.#options;
     const before = this.#state;
-    this.#state = { since: Math.floor(wallMs()), evidence, rebuiltAt: 0, whole: false };
+    this.#state = { since: Math.floor(wallMs()), evidence, rebuiltAt: 0, whole: false, storesClusterId };
     try {
       await records.saveLoss(this.#state);
     } catch (error) {
       this.#state = before; // most likely another member leads, and knows more
       throw error;
     }
-    logger.log("error", "PD has lost its records: run rheactl pd rebuild", { evidence });
+    logger.log("error", this.describe());
     onChanged();
   }
 

@@ -6,17 +6,19 @@
  * serves from memory. Stepping down closes the coordinators and their `Records`, so that a handler that is still
  * running cannot write into a later term.
  */
-import { RheaError, type Environment, type RpcServer, type TimerHandle, type Caller } from "@rhea/common";
+import { RheaError, sleep, type Environment, type RpcServer, type TimerHandle, type Caller } from "@rhea/common";
 import {
   PdMethods,
   RevocationList,
+  type AllocIdRequest,
+  type AllocIdResponseInit,
   type ClusterInfoResponseInit,
   type GuestsResponseInit,
   type PdGuestRecord,
   type PdLoss,
   type Revocation,
 } from "@rhea/proto";
-import type { ClusterSettings } from "../cluster/index.js";
+import { identityFromProto, type ClusterSettings } from "../cluster/index.js";
 import { isOutdated, type MemberRegistry, type MemberWithUuid } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
 import type { HeartbeatHandler } from "../pipeline/index.js";
@@ -24,7 +26,7 @@ import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
 import { reinitializeStore } from "./reinitialize.js";
 import { allocId, bootstrap, configFor, putStore, setClusterConfig, setRestore } from "./cluster-api.js";
-import { guardCluster, requireCluster, type RequestWithHeader } from "./cluster-guard.js";
+import { guardCluster, requireCluster, type RequestWithHeader, type ServedClusters } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";
 import type { Guest } from "./guest.js";
 import { Guests } from "./guests.js";
@@ -65,6 +67,10 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   readonly onLogLevel?: (level: string) => void;
   /** Treat empty metadata as lost instead of as a first start. Default false. */
   readonly beginsWithoutRecords?: boolean;
+  /** Whether `clusterId` was not configured, so that stores with another may be this PD's own. Default false. */
+  readonly hasRandomId?: boolean;
+  /** How long a PD without stores waits for those of an existing cluster before it admits a new one. Default 0. */
+  readonly bootstrapDelayMs?: number | undefined;
   /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
   readonly awaitRestore?: boolean | undefined;
   /** Announces this member's address, because it has no leader or its record is outdated. */
@@ -210,7 +216,7 @@ class PdMember implements Pd {
 
   serve(unguarded: RpcServer): void {
     const { registry, clock, clusterId, awaitRestore } = this.#options;
-    const served = { hostId: clusterId, guest: (id: number) => this.#guestRecord(id) };
+    const served = this.#servedClusters();
     const server = guardCluster(unguarded, served);
     const m = PdMethods;
     const leading = (id: number) => this.#requireLeading(id);
@@ -229,7 +235,7 @@ class PdMember implements Pd {
     );
     server.unary(m.SetRestore, (request) => this.#handle(request, (pd) => setRestore(pd, request, clock.wallMs())));
     server.unary(m.RaiseTimestamps, (request) => this.#handle(request, (pd) => raiseTimestamps(pd, request)));
-    server.unary(m.AllocId, (request) => this.#handle(request, (pd) => allocId(pd, request)));
+    server.unary(m.AllocId, (request) => this.#handle(request, (pd) => this.#allocId(pd, request)));
     server.unary(m.PutStore, (request) =>
       this.#withConfirmedRefusal(request, () => this.#handle(request, (pd) => putStore(pd, request))),
     );
@@ -277,6 +283,30 @@ class PdMember implements Pd {
       };
       return this.#withConfirmedRefusal(request, () => announceMember(context, request));
     });
+  }
+
+  #servedClusters(): ServedClusters {
+    return {
+      hostId: this.#options.clusterId,
+      guest: (id) => this.#guestRecord(id),
+      onOtherCluster: async (id, store) => {
+        const host = this.#leading;
+        if (host === undefined || this.#options.hasRandomId !== true) return;
+        // A restore replaces a cluster on purpose, and the stores of a former guest have another id anyway.
+        const { restore, restoredFrom } = host.restoreGate.state;
+        if (this.#options.awaitRestore === true || restore !== null || restoredFrom !== "") return;
+        if ((await host.records.guests()).length === 0) await host.loss.noteOtherCluster(id, identityFromProto(store));
+      },
+    };
+  }
+
+  /** The first id goes to the store that will bootstrap, so this is where an empty PD waits for stores with data. */
+  async #allocId(pd: Coordinator, request: AllocIdRequest): Promise<AllocIdResponseInit> {
+    const { bootstrapDelayMs = 0, scheduler } = this.#options;
+    const waitMs = pd.leadingSinceMs + bootstrapDelayMs - pd.nowMs();
+    if (waitMs > 0 && pd === this.#leading && pd.cluster.stores.all().length === 0) await sleep(scheduler, waitMs);
+    pd.loss.requireRecords();
+    return allocId(pd, request);
   }
 
   /** A follower knows guests by its records, so that it can tell them where the leader is. */
@@ -388,6 +418,7 @@ class PdMember implements Pd {
       clusterId,
       hostClusterId: coordinator === this.#leading ? 0 : this.#options.clusterId,
       bootstrapped: coordinator.isBootstrapped,
+      bootstrappedAt: coordinator.bootstrappedAtMs,
       featureLevel: coordinator.featureLevel(),
       members: coordinator.members.list(),
       config: configFor(coordinator, caller),
@@ -487,6 +518,7 @@ class PdMember implements Pd {
       evidence: "it was started empty because its data was gone",
       rebuiltAt: 0,
       whole: false,
+      storesClusterId: 0,
     };
   }
 

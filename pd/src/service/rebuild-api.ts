@@ -19,6 +19,7 @@ export async function rebuildRecords(
     const count = `${cluster.stores.all().length} stores and ${cluster.regions.size} regions`;
     throw new RheaError("OPERATION_REFUSED", `PD has its records (${count}): there is nothing to rebuild`);
   }
+  loss.requireOtherClusterStopped();
   const plan = loss.plan();
   if (!request.preview) {
     requireRebuildable(plan, request.incomplete);

@@ -116,6 +116,7 @@ function requireCommittable(coordinator: Coordinator, request: CommitRecoveryReq
   const { survivors, lost, featureLevel, highestId } = request;
   const { stores } = coordinator.cluster;
   const refuse = (why: string): RheaError => new RheaError("OPERATION_REFUSED", `cannot recover: ${why}`);
+  if (coordinator.loss.isLost) coordinator.loss.requireOtherClusterStopped();
   if (survivors.length === 0) throw refuse("no store survives");
   if (highestId >= 2 ** 47) throw refuse(`id ${highestId} is too large`);
   if (featureLevel > coordinator.membersLevel()) throw refuse(`upgrade PD to feature level ${featureLevel} first`);

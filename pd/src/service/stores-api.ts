@@ -78,6 +78,7 @@ function countPending(storeId: number, { cluster }: Coordinator): number {
 /** Lists the stores by id; with lost metadata those that are connected, so that clients find them. */
 export function getStores(coordinator: Coordinator, request: GetStoresRequest): GetStoresResponseInit {
   if (coordinator.loss.isLost) {
+    coordinator.loss.requireOneCluster();
     const reporting = coordinator.loss.storeReports.stores();
     return {
       stores: reporting.map((store) => ({ store: storeToPublicProto(store, StoreState.STORE_UP), connected: true })),

@@ -48,7 +48,7 @@ export {
   type ConfirmationRequirements as Doubt,
   type IncarnationRegistryOptions as LifeBookPlace,
 } from "./identity/incarnation-registry.js";
-export type { ListedStore, WaitingGroup } from "./stale-disk/stale-disk-check.js";
+export type { GroupOrigin, ListedStore, WaitingGroup } from "./stale-disk/stale-disk-check.js";
 export type { Authority } from "./stale-disk/start-decision.js";
 export { openLog, openMemoryLog } from "./log/index.js";
 export type {

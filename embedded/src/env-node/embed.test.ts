@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { chmodSync, readdirSync, readlinkSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { chmodSync, cpSync, readdirSync, readlinkSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { connect } from "@rhea/client/env-node";
 import { silentLogger, type Disk, type RheaError } from "@rhea/common";
 import { lockDirectory, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
@@ -77,6 +77,22 @@ describe("embed", function () {
     return (i: number, disk = nodeDisk, more: Partial<EmbedOptions> = {}, store: Partial<StoreOptions> = {}) =>
       start({ serverAddress: { ip: IP, port: ports[i]! }, ...store }, { initialServerList, ...more }, disk);
   }
+
+  it("repeats no sequence number after its folders are put back from a copy @slow", async () => {
+    const nextNumber = async (): Promise<number> => {
+      const node = await start();
+      return (await node.getSequence("invoices").finally(() => node.close())).start;
+    };
+    const copy = (from: string, to: string): void => {
+      rmSync(at(to), { recursive: true, force: true });
+      cpSync(at(from), at(to), { recursive: true });
+    };
+    await nextNumber();
+    for (const folder of ["db", "raft"]) copy(folder, `${folder}.copy`);
+    assert.equal(await nextNumber(), 1);
+    for (const folder of ["db", "raft"]) copy(`${folder}.copy`, folder);
+    assert.ok((await nextNumber()) > 1);
+  });
 
   for (const storageType of ["RocksDB", "Memory"] as const) {
     it(`needs no port, and finds its data again (${storageType})`, async () => {

@@ -79,6 +79,7 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
     ...options,
     storeId: memberId,
     staleDiskCheck: "members",
+    hasClients: false,
     // PD may use the disk reserve: its records are small, and freeing a full cluster (by restarting, adding or draining
     // stores) needs them.
     writesIntoReserve: true,

@@ -102,9 +102,9 @@ export class IncarnationRegistry {
     return this.#requirements;
   }
 
-  /** Ensures that the file exists and contains its own creation time, which exposes a copy. */
-  stamp(): void {
-    if (!this.#hasBirthTime) void this.#save();
+  /** Ensures that the file exists and contains its own creation time, which exposes a copy. `isForced` replaces it. */
+  stamp({ isForced = false } = {}): void {
+    if (isForced || !this.#hasBirthTime) void this.#save();
   }
 
   /** Called when the stale-disk check has finished. Persisted by the next {@link IncarnationRegistry.noteWitnesses}. */

@@ -3,7 +3,7 @@
  * all groups that have work, at most once per event-loop iteration.
  */
 import type { Authority } from "../stale-disk/start-decision.js";
-import type { ListedStore, WaitingGroup } from "../stale-disk/stale-disk-check.js";
+import type { GroupOrigin, ListedStore, WaitingGroup } from "../stale-disk/stale-disk-check.js";
 import type { IncarnationRegistry } from "../identity/incarnation-registry.js";
 import type { Clock, Disk, Logger, Net, RheaError, Rng, RpcServer, Scheduler } from "@rhea/common";
 import type { Entry, HardState, PeerId } from "../core/types.js";
@@ -106,6 +106,11 @@ export interface AdmissionSettings {
    * check has not finished for all groups, and in that case again when it has. A rejection stops the process.
    */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
+  /**
+   * Whether the application has yet to act on {@link RaftHost.originOf}. Copied files count as such until then, also
+   * after a restart. Default: false.
+   */
+  readonly isCopyUnresolved?: () => boolean;
   /** Whether the placement driver is currently not receiving this store's log position. Default: false. */
   readonly isPdAway?: (() => boolean) | undefined;
   /**
@@ -316,6 +321,8 @@ export interface RaftHost {
    * wait for.
    */
   waitingGroups(): readonly WaitingGroup[];
+  /** Whether a group has started from copied files alone. Always `original` without the stale-disk check. */
+  originOf(groupId: number): GroupOrigin;
   /**
    * Before this process stops: transfers all leaderships to other voters. Resolves when none is left that somebody
    * could take, or after `timeoutMs`. From the call on this process takes no leadership, and the others are told.

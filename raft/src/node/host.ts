@@ -6,7 +6,12 @@
  * constructor must therefore not invoke those. After a fatal error or `close`, a host cannot be started again.
  */
 import { rateLimitedLogger, Semaphore, type Logger, type RpcServer } from "@rhea/common";
-import { StaleDiskCheck, type ListedStore, type WaitingGroup } from "../stale-disk/stale-disk-check.js";
+import {
+  StaleDiskCheck,
+  type GroupOrigin,
+  type ListedStore,
+  type WaitingGroup,
+} from "../stale-disk/stale-disk-check.js";
 import { Handshaker } from "../transport/handshake.js";
 import type { DiskSpace, GroupOptions, HostLimits, HostStats, RaftHost, RaftHostOptions, RaftNode } from "./api.js";
 import { AppendPipeline } from "./append-pipeline.js";
@@ -189,6 +194,10 @@ class Host implements RaftHost, GroupHost<Group> {
 
   waitingGroups(): readonly WaitingGroup[] {
     return this.#staleDisk.waiting();
+  }
+
+  originOf(groupId: number): GroupOrigin {
+    return this.#staleDisk.originOf(groupId);
   }
 
   transferAllLeaders(timeoutMs: number): Promise<void> {

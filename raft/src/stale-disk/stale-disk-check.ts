@@ -59,6 +59,7 @@ export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "schedu
         readonly authority: Authority;
         readonly lives: IncarnationRegistry;
         readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
+        readonly isCopyUnresolved?: () => boolean;
       }
     | undefined;
   readonly handshaker: Handshaker;
@@ -79,6 +80,13 @@ export interface WaitingGroup {
   /** The stores that have yet to respond. Empty if only the placement driver can confirm the disk. */
   readonly stores: readonly number[];
 }
+
+/**
+ * Where a group's state comes from. `original`: this store's files, or those of another voter that has confirmed them,
+ * are no copies. `copies`: the group runs without such a voter, so it may have lost any number of writes. `undecided`:
+ * it still waits for the stale-disk check.
+ */
+export type GroupOrigin = "original" | "copies" | "undecided";
 
 /** A store as the placement driver lists it. */
 export interface ListedStore extends Life {
@@ -108,6 +116,8 @@ export class StaleDiskCheck {
   /** The start callbacks of the waiting peers, by group id. */
   readonly #waiting = new Map<number, () => void>();
   readonly #responses = new Map<number, StoreResponse>();
+  /** The stores that have confirmed this disk, and whose own files are no copies. */
+  readonly #originals = new Set<number>();
   readonly #listed = new Set<number>();
   readonly #lost = new Set<number>();
   readonly #reported = new Map<number, KnownMembers>();
@@ -203,6 +213,7 @@ export class StaleDiskCheck {
    */
   get isSettled(): boolean {
     if (this.#waiting.size > 0 || !this.floors.areReached()) return false;
+    if (this.#options.settings?.isCopyUnresolved?.() === true) return false;
     return this.#state === "open" || !this.#requirements.isCopy || this.#isConfirmedByPd;
   }
 
@@ -214,6 +225,18 @@ export class StaleDiskCheck {
     return (
       this.#isAccepted && (!this.#requirements.isCopy || (this.#listed.size > 0 && this.#pendingStores().length === 0))
     );
+  }
+
+  /** Whatever the authority. */
+  get #isCopy(): boolean {
+    return this.#options.settings?.lives.requirements.isCopy === true;
+  }
+
+  originOf(groupId: number): GroupOrigin {
+    if (!this.#isCopy) return "original";
+    const voters = this.#options.membersOf(groupId, this.#storeId)?.voterStores ?? [];
+    if (voters.some((storeId) => this.#originals.has(storeId))) return "original";
+    return this.#state === "new" || this.#waiting.has(groupId) ? "undecided" : "copies";
   }
 
   #pendingStores(): number[] {
@@ -400,12 +423,14 @@ export class StaleDiskCheck {
         confVer: membersOf(groupId, this.#storeId)?.confVer ?? 0,
       }));
       const request = { handshake: handshaker.handshake(storeId), groups, wantsLogEnds: this.#requirements.isCopy };
-      const { handshake, later, logEnds } = await callOnce(net, address, RaftMethods.Admission, request, CALL_MS);
+      const response = await callOnce(net, address, RaftMethods.Admission, request, CALL_MS);
+      const { handshake, later, logEnds } = response;
       if (handshake === null) return new RheaError("INTERNAL", `store ${storeId} answered without a handshake`);
       // Ignore a responder whose own disk is stale. It finds that out from its own probes.
       const refusal = handshaker.checkReply(handshake, storeId);
       if (refusal?.code === "STALE_IDENTITY") this.#markLost(storeId);
       if (refusal !== undefined) return new RheaError("UNAVAILABLE", refusal.message, { cause: refusal });
+      if (!response.isCopy) this.#originals.add(storeId);
       if (this.#state === "probing") for (const end of logEnds) this.floors.raise(end.groupId, storeId, end);
       return later.map(({ groupId, confVer, voterStores, hasAsker }) => ({
         groupId,
@@ -466,7 +491,8 @@ export class StaleDiskCheck {
       if (known === undefined || known.confVer <= confVer) return [];
       return [{ groupId, confVer: known.confVer, voterStores: [...known.voterStores], hasAsker: known.hasSelf }];
     });
-    return { handshake: handshaker.handshake(storeId), later, logEnds: wantsLogEnds ? this.#logEndsFor(storeId) : [] };
+    const logEnds = wantsLogEnds ? this.#logEndsFor(storeId) : [];
+    return { handshake: handshaker.handshake(storeId), later, logEnds, isCopy: this.#isCopy };
   }
 
   /**

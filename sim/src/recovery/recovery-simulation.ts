@@ -81,7 +81,7 @@ async function startFromCopies(cluster: RecoveryCluster, workload: Workload): Pr
   for (const { disk } of all) later(0, spanMs, () => restores.push(disk.image(kind)));
   await cluster.advance(spanMs + 1_000);
   for (const one of all) one.crash();
-  // Copies may start serving by themselves, with old counters, so clients stay away until the recovery.
+  // Block copies may start serving by themselves, with old counters, so clients stay away until the recovery.
   workload.stop();
   await cluster.advance(4_000);
   for (const restore of restores) restore();

@@ -59,7 +59,12 @@ export class CutService {
     server.unary(BackupMethods.Release, async (request) => {
       this.#requireOwn(request);
       const wallMs = Math.floor(this.#context.env.clock.wallMs());
-      return { ...this.#release(request.cutId), wallMs, restoring: this.#gate.isClosed };
+      return {
+        ...this.#release(request.cutId),
+        wallMs,
+        restoring: this.#gate.isClosed,
+        skipped: this.#gate.skipped ?? null,
+      };
     });
     server.unary(BackupMethods.Read, (request) => this.#read(request));
     server.unary(BackupMethods.Close, async ({ cutId }) => {

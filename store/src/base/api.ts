@@ -93,6 +93,8 @@ export interface StoreEngineOptions {
    * have not restarted detect a peer's stale disk.
    */
   readonly staleDiskCheck?: StaleDiskCheckSettings["authority"] | undefined;
+  /** Whether clients see the regions' counters, which must then rise after a start from copied files. Default true. */
+  readonly hasClients?: boolean;
   /**
    * With the stale-disk check: persists that this process joins a raft group, before it does. Default: every start is a
    * new incarnation.

@@ -108,7 +108,7 @@ export async function openEngine(
     incarnation: options.incarnation,
     bootNonce: options.bootNonce,
     featureLevel: FEATURE_LEVEL,
-    staleDiskCheck,
+    staleDiskCheck: staleDiskCheck && { ...staleDiskCheck, isCopyUnresolved: () => engine.isCopyUnresolved },
     log,
     ...env,
     snapshotDirectory: options.snapshotDirectory,

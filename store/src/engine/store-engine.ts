@@ -37,6 +37,7 @@ import { listFaults, listHeldPeers } from "../peers/summaries.js";
 import type { BusyReason, HeldPeer } from "../peers/summaries.js";
 import { PeerLifecycle } from "./peer-lifecycle.js";
 import { createRegionContext } from "./region-context.js";
+import { CopiedCounters } from "../recovery/copied-counters.js";
 import { restorePeers } from "./restore-peers.js";
 import type { TransactionCoordinator } from "../transactions/coordinator.js";
 
@@ -67,6 +68,7 @@ export class StoreEngineCore implements StoreEngine {
   /** Why PD wants reads to avoid this store; empty if it does not. */
   slowCause = "";
   #host: RaftHost | undefined;
+  #copies: CopiedCounters | undefined;
   #isClosing = false;
 
   constructor(parts: EngineParts) {
@@ -132,6 +134,11 @@ export class StoreEngineCore implements StoreEngine {
     return region?.isFenced ?? false;
   }
 
+  /** Whether a region that has started from copied files may still need its counters raised. */
+  get isCopyUnresolved(): boolean {
+    return this.#copies?.isUnresolved === true;
+  }
+
   get featureLevel(): number {
     return this.#parts.level.level;
   }
@@ -161,6 +168,9 @@ export class StoreEngineCore implements StoreEngine {
     await this.#tasks.expiryIndexes.load();
     await restorePeers({ parts: this.#parts, table: this.#table, tasks: this.#tasks, lifecycle: this.lifecycle }, plan);
     this.#tasks.retention.clears.start();
+    const { env, hasClients = true } = this.#parts.options;
+    const store = { ...env, host, gate: this.restoreGate, regions: () => this.internals() };
+    if (hasClients) this.restoreGate.copies = this.#copies = new CopiedCounters(store);
     for (const initial of this.#parts.options.initialRegions ?? []) {
       if (this.#table.regions.has(initial.regionId) || this.#parts.log.group(initial.regionId) !== undefined) continue;
       await this.createRegion(initial);
@@ -313,6 +323,7 @@ export class StoreEngineCore implements StoreEngine {
   async close(): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;
+    this.#copies?.close();
     this.keyspaces.close();
     this.readCuts.close();
     this.pins.expire(0);

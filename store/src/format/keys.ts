@@ -33,6 +33,8 @@ const EXPIRY_RUN = `${LOCAL}e`;
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
 /** Present while the cluster is being restored. */
 export const RESTORE_GATE_KEY = `${LOCAL}b`;
+/** Present once the store has raised counters because it started from copied files. */
+export const SKIPPED_REVISIONS_KEY = `${LOCAL}q`;
 /** Present while the cluster has a standby, so that the store starts closed. */
 export const PRIMARY_CHECK_KEY = `${LOCAL}p`;
 /** Present until this store has compared its regions' replicas after the upgrade to feature level 10. */
@@ -141,6 +143,7 @@ export const KNOWN_RANGES: readonly KeyRange[] = [
   FEATURE_LEVEL_KEY,
   RESTORE_GATE_KEY,
   PRIMARY_CHECK_KEY,
+  SKIPPED_REVISIONS_KEY,
 ].map((prefix) => ({ start: prefix, end: prefixEnd(prefix) }));
 /** All sessions of the retained data with this `id`. */
 export function retainedSessionRange(id: number): KeyRange {

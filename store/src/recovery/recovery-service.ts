@@ -182,6 +182,7 @@ export class RecoveryService {
     );
     addresses.update([...survivors, ...tombstones]);
     await addresses.flush();
+    await this.#dependencies.engine.restoreGate.forgetSkipped();
     await (await this.#openIncarnations()).resetAfterRecovery(lost);
     // Advances the incarnation at the next start, so that an image from before the recovery is stale.
     await recordParticipation(directories, identity, false);

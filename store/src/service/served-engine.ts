@@ -3,6 +3,7 @@ import type { RheaError } from "@rhea/common";
 import type { AdmissionController } from "@rhea/common/admission";
 import type { StoreEngine } from "../base/api.js";
 import type { EngineCounters } from "../base/counters.js";
+import type { RestoreGate } from "../base/restore-gate.js";
 import type { Region } from "../region/region.js";
 import type { Pins } from "../region/snapshot-reads/pins.js";
 import type { CutCoordinator } from "../snapshot-reads/cut-coordinator.js";
@@ -18,7 +19,7 @@ export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "re
   readonly readCuts: CutCoordinator;
   readonly admission: AdmissionController;
   readonly isClosing: boolean;
-  readonly restoreGate: { readonly isClosed: boolean; readonly awaitsCheck: boolean };
+  readonly restoreGate: Pick<RestoreGate, "isClosed" | "awaitsCheck" | "isRaisingCounters">;
   readonly isFenced: boolean;
   readonly featureLevel: number;
   /** `errorFor`: what to answer for a region that was merged away, if this store knows its successors. */

@@ -150,6 +150,8 @@ export class StreamDispatcher {
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
     if (engine.restoreGate.isClosed && !this.isRestoreClient) {
       if (engine.isFenced) return fencedError();
+      if (engine.restoreGate.isRaisingCounters)
+        return new RheaError("SERVER_BUSY", "the store has started from copied files, and is raising its counters");
       const why = engine.restoreGate.awaitsCheck
         ? NOT_CHECKED
         : "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later";

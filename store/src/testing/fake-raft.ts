@@ -198,6 +198,7 @@ export class FakeRaft implements RaftConstructors {
       },
       admit: () => undefined,
       waitingGroups: () => [],
+      originOf: () => "original",
       setDiskSpace: () => undefined,
       scheduleCycle: () => undefined,
       isShortOfSpace: () => false,

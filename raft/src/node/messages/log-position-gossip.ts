@@ -44,7 +44,7 @@ export class LogPositionGossip {
     }
     if (tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;
     staleDiskCheck.lives.keepLogs();
-    this.#broadcast();
+    this.#broadcast(staleDiskCheck);
   }
 
   /**
@@ -68,13 +68,16 @@ export class LogPositionGossip {
     if (witnesses.length > 0) lives.noteWitnesses(witnesses);
   }
 
-  #broadcast(): void {
+  #broadcast({ lives }: StaleDiskCheckSettings): void {
     const { links, durableFrame } = this.#options;
     const frame = durableFrame();
     if (frame === this.#sentFrame) return;
     this.#sentFrame = frame;
+    const others = this.#otherStores();
     // Every heartbeat carries the log position.
-    for (const storeId of this.#otherStores()) links.ping(storeId);
+    for (const storeId of others) links.ping(storeId);
+    // Other stores' positions renew the file. Without that, an older copy that is written over it would pass.
+    if (others.length === 0) lives.stamp({ isForced: true });
   }
 
   #otherStores(): number[] {

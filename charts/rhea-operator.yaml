@@ -637,10 +637,11 @@ spec:
                     pattern: ^(@[a-z]+|[^ ]+( +[^ ]+){4})$
                     type: string
                   supersedeClusterId:
-                    description: Lets a new cluster start empty although the destination
-                      has backups of the former cluster with this ID, which the Restored
-                      condition names. They are kept. It has no effect once a later
-                      cluster has archived there, or if restoreFrom requires a backup.
+                    description: Lets a new cluster start empty, or from the older
+                      data that restoreFrom names, although the destination has backups
+                      of the former cluster with this ID, which the Restored condition
+                      names. They are kept. It has no effect once a later cluster
+                      has archived there.
                     format: int64
                     minimum: 1
                     type: integer
@@ -1987,8 +1988,9 @@ spec:
               restoreFrom:
                 description: RestoreSpec fills a new cluster from a backup before
                   it serves clients. It also acts after the loss of all volumes, but
-                  never on a cluster that has data. It can stay in the manifest without
-                  source, sourceClusterId, time and id.
+                  never on a cluster that has data. It can stay in the manifest, but
+                  with a leftover source, sourceClusterId, time or id the cluster
+                  stays closed after the next loss.
                 properties:
                   id:
                     description: ID of the point to restore, from a RheaBackup's status
@@ -4880,4 +4882,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: b2b8422585f8c92ed4bc2e09c6b1f1ff7c7f6312f51813e6c3731969726c203b
+# checksum: faba289de85c424db8858ff18b59125ac551789e3a8f0a4761ff5494499d4005

@@ -56,12 +56,15 @@ export function addRestoreCommand(program: Command, run: Runner): void {
     .addOption(
       new Option(
         "--bootstrap <mode>",
-        "for a new cluster that will archive to --from: open it empty if no former cluster has backups there; otherwise restore them (if-exists) or fail (empty)",
+        "for a new cluster that will archive to --from: open it empty if no former cluster has backups there; otherwise restore them (if-exists) or fail (empty); check only fails if restoring the given point, or from another location, would supersede them",
       )
-        .choices(["if-exists", "empty"])
+        .choices(["if-exists", "empty", "check"])
         .conflicts(["prefix", "keyspace", "replace", "dryRun"]),
     )
-    .option("--supersede-cluster <id>", "with --bootstrap: start empty if this cluster was the last to archive")
+    .option(
+      "--supersede-cluster <id>",
+      "with --bootstrap: start empty, or from older data, if this cluster was the last to archive",
+    )
     .option("--revision-margin <n>", "added to fencing tokens and etcd revisions")
     .option("--sequence-margin <n>", "added to sequences")
     .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR");

@@ -11,6 +11,10 @@ import { RheaError } from "@rhea/common";
  * stores and PD members (docs/internals/formats.md, Feature levels).
  */
 export const FEATURE_LEVEL = 13;
+/** A lock's row has the length of its lease. */
+export const LOCK_LEASE_LEVEL = 13;
+/** `rheactl restore` has `--bootstrap=check`. */
+export const RESTORE_CHECK_LEVEL = 13;
 
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored

@@ -5,6 +5,7 @@
  */
 import { RheaError, backoffMs, type Environment } from "@rhea/common";
 import { LAST_POINT_WAIT_MS } from "@rhea/proto";
+import { gapsError } from "../cut/key-ranges.js";
 import { compactRepository } from "../repository/compaction.js";
 import type { Manifest } from "../repository/manifest.js";
 import { entryNamed, parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
@@ -12,7 +13,7 @@ import type { ClusterMetadata } from "../repository/restore-point.js";
 import { applyRetention, type MaintenanceOptions } from "../repository/retention.js";
 import type { ArchiveHead } from "../repository/sites.js";
 import { cancellable, pause } from "./cancellation.js";
-import { ChainWriter, gapsError, type ChainWriterOptions } from "./chain-writer.js";
+import { ChainWriter, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
 import { ClusterClock, agreedTime } from "./cluster-clock.js";
 import type { BackupOptions } from "./once.js";

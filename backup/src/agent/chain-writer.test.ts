@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { RheaError, silentLogger } from "@rhea/common";
+import { STARTED_EMPTY } from "@rhea/proto";
 import { createRandom, rejection } from "@rhea/testkit";
 import { objectCodec } from "../objects/object-codec.js";
 import { pointId } from "../repository/names.js";
@@ -79,6 +80,38 @@ describe("ChainWriter", () => {
     await point(writer);
     Object.assign(cluster, { regions: copied, storeBoots: ["second"] });
     await assert.rejects(point(newWriter()), /older data than its backup/);
+  });
+
+  for (const [whose, firstMs] of [
+    ["this release", 1],
+    ["a release that did not record the bootstrap", 0],
+  ] as const)
+    it(`refuses a cluster that began anew under its id until it is restored, with a backup of ${whose}`, async () => {
+      const { cluster, newWriter, point } = archiveFixture();
+      cluster.bootstrappedAtMs = firstMs;
+      const { entry, timeMs } = await point(newWriter());
+      Object.assign(cluster, { bootstrappedAtMs: timeMs + 1, storeBoots: ["second"] });
+      for (let n = 0; n < 10; n++) cluster.write("a", "new");
+      for (const restoredFrom of ["", STARTED_EMPTY]) {
+        cluster.restoredFrom = restoredFrom;
+        await assert.rejects(point(newWriter()), /has started empty since: run rheactl restore/);
+      }
+      cluster.restoredFrom = pointId(entry);
+      await point(newWriter());
+      // PD is rebuilt, and all stores restart.
+      Object.assign(cluster, { bootstrappedAtMs: 0, restoredFrom: "", storeBoots: ["third"] });
+      const { bootstrappedAtMs, restoredPoints } = await point(newWriter());
+      assert.deepEqual([bootstrappedAtMs, restoredPoints], [timeMs + 1, [pointId(entry)]]);
+    });
+
+  it("refuses copies that have passed the archived revision only by raising their counters, but not moved files", async () => {
+    const { cluster, newWriter, point } = archiveFixture();
+    const { highestRevision } = await point(newWriter());
+    for (const region of cluster.regions) region.revision = 1_000;
+    Object.assign(cluster, { storeBoots: ["second"], skipped: { from: highestRevision - 1, to: 1_000 } });
+    await assert.rejects(point(newWriter()), /recover --from-copies/);
+    cluster.skipped = { from: highestRevision, to: 1_000 };
+    assert.equal((await point(newWriter())).highestRevision, 1_000);
   });
 
   it("copies nothing after a split, and only the merged region after a merge (tikv/tikv#16554)", async () => {

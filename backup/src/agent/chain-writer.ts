@@ -8,7 +8,7 @@
  */
 import { EMPTY_BYTES, RheaError, type Environment } from "@rhea/common";
 import type { Cut, CutSource } from "../cut/cut.js";
-import { describeGaps } from "../cut/key-ranges.js";
+import { gapsError } from "../cut/key-ranges.js";
 import { createObject } from "../objects/create-object.js";
 import { encodeManifest, parseManifest, type Manifest, type Origin } from "../repository/manifest.js";
 import {
@@ -32,7 +32,7 @@ import { WRITER_GRACE_MS } from "../repository/retention.js";
 import { BlockPacker } from "./block-packer.js";
 import { MAX_CLOCK_STEP_MS, agreedTime } from "./cluster-clock.js";
 import { copyRegions } from "./copy-regions.js";
-import { behindError, findOrigin, isBehind, newestManifest } from "./history.js";
+import { findOrigin, newestManifest, pastOf, requireNotBehind } from "./history.js";
 import { planRegion, type RegionPlan } from "./plan-region.js";
 import { UploadQueue } from "./upload-queue.js";
 
@@ -62,12 +62,6 @@ export interface ChainWriterOptions {
   readonly signal?: AbortSignal | undefined;
   /** The bytes read in this round, and an estimate of its total. */
   readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
-}
-
-export function gapsError(gaps: Cut["gaps"]): RheaError {
-  return new RheaError("UNAVAILABLE", `the backup does not cover ${describeGaps(gaps)}`, {
-    details: { summary: "some regions have no leader or cannot be read" },
-  });
 }
 
 function settingsOf(metadata: ClusterMetadata | undefined): string {
@@ -199,9 +193,7 @@ export class ChainWriter {
     const ranges = state?.ranges ?? new RangeMap({ keepsChanges: false });
     const reusable = this.#state === undefined ? this.#ifUsable(reuse?.(), cut) : undefined;
     const previous = parent ?? reusable?.last ?? (await newestManifest(repository, cut.clusterId));
-    // With gaps, the cluster may only seem to be behind: the region with the highest revision may be in one.
-    if (previous !== undefined && isBehind(cut, previous))
-      throw cut.gaps.length > 0 ? gapsError(cut.gaps) : behindError(previous);
+    if (previous !== undefined) requireNotBehind(cut, previous);
     const restoredFrom = await this.#originOf(cut, previous);
     const plans = cut.regions.map((region) => planRegion(region, ranges, reusable?.ranges));
     const earlier = (this.#state ?? reusable)?.last;
@@ -235,6 +227,7 @@ export class ChainWriter {
       storeBoots: cut.storeBoots,
       clusterName: this.#options.clusterName ?? previous?.clusterName,
       restoredFrom,
+      ...pastOf(cut, previous),
       highestRevision: revisions.reduce((a, b) => Math.max(a, b), parent?.highestRevision ?? 0),
       metadata,
       gaps,

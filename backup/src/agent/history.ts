@@ -4,11 +4,16 @@
  */
 import { RheaError } from "@rhea/common";
 import type { Cut } from "../cut/cut.js";
+import { gapsError } from "../cut/key-ranges.js";
 import { findLastEntry, listHeads } from "../repository/chain.js";
 import { firstReadable, type Manifest, type Origin } from "../repository/manifest.js";
 import { headName, parseChain, parseManifestName, rfc3339 } from "../repository/names.js";
 import { mapConcurrently } from "../repository/read-ahead.js";
 import type { Repository } from "../repository/restore-point.js";
+
+/** A point's id has the same random suffix as its segment's id. */
+const POINT_SUFFIX = /Z-[0-9a-f]{8}/;
+const KEPT_RESTORED_POINTS = 8;
 
 export async function newestManifest(repository: Repository, clusterId: number): Promise<Manifest | undefined> {
   const { store } = repository;
@@ -33,29 +38,50 @@ export async function newestManifest(repository: Repository, clusterId: number):
   return newest;
 }
 
+/** The point that PD names as the cluster's source. Its other marks are no points. */
+function restoredPointOf({ restoredFrom = "" }: Cut): string | undefined {
+  return POINT_SUFFIX.test(restoredFrom) ? restoredFrom : undefined;
+}
+
 /**
- * Whether all stores have restarted since `archived`, and no region has reached its revision. Their disks may then have
- * been lost or rolled back, and a new backup must not supersede the newer data in the repository.
+ * Throws unless the cut has the data of `archived`, the cluster's newest point, or somebody has chosen to give that up.
+ * Only if all stores have restarted since can their disks have been lost or rolled back.
  */
-export function isBehind(cut: Cut, archived: Manifest): boolean {
-  return (
-    !archived.storeBoots.some((boot) => cut.storeBoots.includes(boot)) &&
-    cut.regions.every(({ revision }) => revision < archived.highestRevision)
+export function requireNotBehind(cut: Cut, archived: Manifest): void {
+  if (archived.storeBoots.some((boot) => cut.storeBoots.includes(boot))) return;
+  const { clusterId, timeMs, highestRevision, bootstrappedAtMs = timeMs } = archived;
+  const refusal = (advice: string): RheaError => {
+    const problem = `cluster ${clusterId} has older data than its backup of ${rfc3339(timeMs)}, and must not supersede it`;
+    const summary = `${problem}. ${advice}. Or back up to a new location`;
+    return new RheaError("OPERATION_REFUSED", summary, { details: { summary } });
+  };
+  if ((cut.bootstrappedAtMs ?? 0) > bootstrappedAtMs && restoredPointOf(cut) === undefined)
+    throw refusal("It has started empty since: run rheactl restore");
+  const { from = 0, to = 0 } = cut.skipped ?? {};
+  const hasSkippedIt = from < highestRevision && highestRevision < to;
+  if (!hasSkippedIt && cut.regions.some(({ revision }) => revision >= highestRevision)) return;
+  // With gaps, the cluster may only seem to be behind: the region with the highest revision may be in one.
+  if (cut.gaps.length > 0) throw gapsError(cut.gaps);
+  throw refusal(
+    "If its volumes were lost, run rheactl restore. To keep data from volume copies, run rheactl recover --from-copies",
   );
 }
 
-export function behindError({ clusterId, timeMs }: Manifest): RheaError {
-  const summary =
-    `cluster ${clusterId} has older data than its backup of ${rfc3339(timeMs)}, and must not supersede it. ` +
-    "If its volumes were lost, run rheactl restore. To keep data from volume copies, run rheactl recover --from-copies. " +
-    "Or back up to a new location";
-  return new RheaError("OPERATION_REFUSED", summary, { details: { summary } });
+/** What a manifest says about the cluster's beginnings. It is inherited, because a rebuilt PD forgets it. */
+export function pastOf(
+  cut: Cut,
+  previous: Manifest | undefined,
+): Pick<Manifest, "restoredPoints" | "bootstrappedAtMs"> {
+  const points = new Set([previous?.restoredPoints ?? [], restoredPointOf(cut) ?? []].flat());
+  return {
+    restoredPoints: points.size === 0 ? undefined : [...points].slice(-KEPT_RESTORED_POINTS),
+    bootstrappedAtMs: (cut.bootstrappedAtMs ?? 0) > 0 ? cut.bootstrappedAtMs : previous?.bootstrappedAtMs,
+  };
 }
 
 /** Undefined unless the cluster was restored from another cluster's point in this repository. */
 export async function findOrigin(repository: Repository, cut: Cut): Promise<Origin | undefined> {
-  // A point's id has the same random suffix as its segment's id.
-  const suffix = /Z-[0-9a-f]{8}/.exec(cut.restoredFrom ?? "")?.[0];
+  const suffix = POINT_SUFFIX.exec(cut.restoredFrom ?? "")?.[0];
   if (suffix === undefined) return undefined;
   const head = (await listHeads(repository.store)).find(({ segment }) => segment.endsWith(suffix));
   if (head === undefined) return undefined;

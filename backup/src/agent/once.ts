@@ -1,9 +1,10 @@
 /** A single, self-contained backup. */
 import { RheaError, sleep, type Environment } from "@rhea/common";
+import { gapsError } from "../cut/key-ranges.js";
 import { pointId, rfc3339 } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";
 import { cancellable } from "./cancellation.js";
-import { ChainWriter, gapsError, type ChainWriterOptions } from "./chain-writer.js";
+import { ChainWriter, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
 import type { BackupResult } from "./status.js";
 

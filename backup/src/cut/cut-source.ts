@@ -104,7 +104,7 @@ function restoring(): RheaError {
 
 async function attempt(
   env: CutEnvironment,
-  { clusterId, restoredFrom, hasStandbyGate }: StoreConnections,
+  { clusterId, restoredFrom, bootstrappedAtMs, hasStandbyGate }: StoreConnections,
   connections: readonly StoreConnection[],
   holdMs: number,
 ): Promise<Attempt | "restoring"> {
@@ -140,8 +140,11 @@ async function attempt(
   const storeTimesMs = reports
     .filter(({ wallMs }) => wallMs > 0)
     .map(({ wallMs }) => (Math.abs(wallMs - timeMs) <= toleranceMs ? timeMs : wallMs));
+  const skips = reports.flatMap((report) => report.skipped ?? []);
+  const highest = (end: "from" | "to"): number => Math.max(0, ...skips.map((each) => each[end]));
+  const past = { restoredFrom, bootstrappedAtMs, skipped: { from: highest("from"), to: highest("to") } };
   return {
-    cut: { clusterId, restoredFrom, timeMs, storeTimesMs, storeBoots, regions, gaps, ...opened },
+    cut: { clusterId, ...past, timeMs, storeTimesMs, storeBoots, regions, gaps, ...opened },
     pausedMs,
     needsLongerHold: reports.some(({ wasHeld, needsLongerHold }) => needsLongerHold || !wasHeld),
   };

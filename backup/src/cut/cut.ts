@@ -37,6 +37,10 @@ export interface Cut {
    * `STARTED_EMPTY`.
    */
   readonly restoredFrom?: string;
+  /** When the cluster began empty, in Unix time by PD's clock. 0 or absent if PD does not know, as after a rebuild. */
+  readonly bootstrappedAtMs?: number;
+  /** The revisions that the stores have skipped because they started from copied files, without both ends. */
+  readonly skipped?: { readonly from: number; readonly to: number } | undefined;
   /** The instant of the cut in Unix time, by the caller's clock. */
   readonly timeMs: number;
   /** The same instant by each store's clock, or `timeMs` where that agrees. Stores before 0.3.0 do not tell. */

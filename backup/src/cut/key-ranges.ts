@@ -1,5 +1,5 @@
 /** Compares and formats half-open key ranges. An empty `end` is unbounded. */
-import type { KeyRange } from "@rhea/common";
+import { RheaError, type KeyRange } from "@rhea/common";
 import type { Cut } from "./cut.js";
 
 const MAX_DESCRIBED_GAPS = 10;
@@ -22,4 +22,10 @@ export function describeGaps(gaps: Cut["gaps"]): string {
   const described = gaps.slice(0, MAX_DESCRIBED_GAPS).map((gap) => `${describeRange(gap)}: ${gap.reason}`);
   if (gaps.length > described.length) described.push(`and ${gaps.length - described.length} more`);
   return described.join("; ");
+}
+
+export function gapsError(gaps: Cut["gaps"]): RheaError {
+  return new RheaError("UNAVAILABLE", `the backup does not cover ${describeGaps(gaps)}`, {
+    details: { summary: "some regions have no leader or cannot be read" },
+  });
 }

@@ -22,6 +22,7 @@ export class StoreConnections {
   /** Whether PD's gate was last seen closed for a change of roles, which needs a last cut. */
   hasStandbyGate = false;
   restoredFrom = "";
+  bootstrappedAtMs = 0;
   readonly #admin: StoreDirectory;
   readonly #net: Net;
   #connections = new Map<string, StoreConnection>();
@@ -43,6 +44,7 @@ export class StoreConnections {
       const [info, stores] = await Promise.all([this.#admin.clusterInfo(options), this.#admin.stores(options)]);
       this.clusterId = info.clusterId;
       this.restoredFrom = info.restoredFrom;
+      this.bootstrappedAtMs = info.bootstrappedAt;
       this.hasStandbyGate = info.restore?.backup === STANDBY_GATE;
       this.isRestoring = info.restore !== null && !this.hasStandbyGate;
       this.#connect(stores.flatMap(({ store }) => (store === null || store.diskLost ? [] : [store])));

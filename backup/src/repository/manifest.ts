@@ -40,6 +40,10 @@ export interface ManifestBody<Block = StoredBlock> {
   /** The name of its RheaCluster, if known. Unlike the id, it stays when a lost cluster is created again. */
   readonly clusterName?: string | undefined;
   readonly restoredFrom?: Origin | undefined;
+  /** The ids of the last points that this cluster was restored from, in any location. Absent before release 0.5.0. */
+  readonly restoredPoints?: readonly string[] | undefined;
+  /** When the cluster began empty, in Unix time by PD's clock. It tells clusters with the same id apart. */
+  readonly bootstrappedAtMs?: number | undefined;
   readonly highestRevision: number;
   readonly metadata: ClusterMetadata | undefined;
   readonly gaps: Cut["gaps"];
@@ -111,6 +115,8 @@ const checkShape = record({
   storeBoots: list(text()),
   clusterName: optional(text()),
   restoredFrom: optional(record({ clusterId: count, timeMs: time })),
+  restoredPoints: optional(list(text())),
+  bootstrappedAtMs: optional(count),
   highestRevision: count,
   metadata: optional(record({ timeMs: time, featureLevel: count, config: record({}), timestamp: text(/^\d+$/) })),
   gaps: list(record({ start: key, end: key, reason: text() })),

@@ -46,6 +46,7 @@ export function describeWindows(chains: readonly ChainSummary[]): string {
 export interface ArchivedCluster extends ClusterPoints {
   readonly name: string | undefined;
   readonly origin: Origin | undefined;
+  readonly restoredPoints: readonly string[] | undefined;
   /**
    * When its newest data was archived. Partial points do not count: a cluster that is replaced for a lost quorum may
    * keep writing them.
@@ -63,7 +64,8 @@ export function identifyClusters(
     const end = (clusters.length > 1 ? await newestComplete(repository, cluster.chains) : undefined) ?? cluster.last;
     const point = end === manifest?.entry ? manifest : await firstReadable(repository, [end]);
     const endMs = point === undefined ? end.timeMs : earliestTimeOf(point);
-    return { ...cluster, endMs, name: manifest?.clusterName, origin: manifest?.restoredFrom };
+    const { clusterName: name, restoredFrom: origin, restoredPoints } = manifest ?? {};
+    return { ...cluster, endMs, name, origin, restoredPoints };
   });
 }
 

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import fc from "fast-check";
+import { pointId } from "../repository/names.js";
 import { resolvePoint } from "../repository/resolve.js";
+import type { PointSelector } from "../repository/restore-point.js";
 import { archiveFixture } from "../testing/archive-fixture.js";
 import { decideBootstrap, type BootstrapRequest } from "./bootstrap.js";
 
@@ -53,6 +55,35 @@ describe("the start of a new cluster", () => {
       }),
       { numRuns: 20 },
     );
+  });
+
+  it("refuses a fixed source from which a later cluster has continued, until that one is superseded", async () => {
+    const { decide, archive } = setUp();
+    assert.equal(await decide({ mode: "check" }), "restore");
+    const [earlier, point] = [await archive(1, "demo"), await archive(1, "demo")];
+    const id = pointId(point.entry);
+    const pins = [{ id }, { atMs: point.timeMs }, { clusterId: 1 }];
+    const check = (pin: PointSelector, more: Partial<BootstrapRequest> = {}) =>
+      decide({ mode: "check", selector: { ...selector, ...pin }, ...more });
+    for (const pin of pins) assert.equal(await check(pin), "restore");
+    await archive(2, "demo", id);
+    const refusal = { code: "ALREADY_EXISTS", message: /--supersede-cluster=2$/ };
+    // Without a selector, the source is another location.
+    for (const pin of [...pins, {}]) {
+      await assert.rejects(check(pin), refusal);
+      assert.equal(await check(pin, { supersedeClusterId: 2 }), "restore");
+    }
+    await assert.rejects(check({ id }, { mode: "if-exists" }), refusal);
+    assert.equal(await check({ id: pointId(earlier.entry) }), "restore");
+    await archive(3, "demo", id);
+    await assert.rejects(check({ id }, { supersedeClusterId: 2 }), /--supersede-cluster=3$/);
+  });
+
+  it("refuses a point from which a cluster with the same id has continued", async () => {
+    const { decide, archive } = setUp();
+    const id = pointId((await archive(1, "demo")).entry);
+    await archive(1, "demo", id);
+    await assert.rejects(decide({ mode: "check", selector: { id } }), /--supersede-cluster=1$/);
   });
 
   it("never takes an unreadable location, or data without manifests, for an empty one", async () => {

@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import { STARTED_EMPTY } from "@rhea/proto";
 import { listChains } from "../repository/catalog.js";
 import { chainOfData, parseChain, rfc3339, type ManifestEntry } from "../repository/names.js";
+import { findPoint } from "../repository/resolve.js";
 import { MAX_POINT_GAP_MS, type PointSelector, type Repository } from "../repository/restore-point.js";
 import { clustersNamed, groupByCluster, identifyClusters, type ClusterPoints } from "../repository/select-cluster.js";
 import { SiteReader, bestInformed, siteOf, currentEpoch } from "../repository/sites.js";
@@ -11,11 +12,14 @@ import type { RestoreDependencies } from "./request.js";
 const POLL_MS = 15_000;
 
 export interface BootstrapRequest {
-  /** A former cluster's backups are restored in mode `if-exists`, and are an error in mode `empty`. */
-  readonly mode: "if-exists" | "empty";
+  /**
+   * A former cluster's backups are restored in mode `if-exists`, and are an error in mode `empty`. Mode `check`
+   * precedes a restore of the selector's point or, without one, from another location.
+   */
+  readonly mode: "if-exists" | "empty" | "check";
   /** If it names a time, a point or a cluster, the cluster never starts empty. */
   readonly selector: PointSelector;
-  /** Allows an empty start if this cluster was the last to archive. */
+  /** Allows an empty start, or a restore of older data, if this cluster was the last to archive. */
   readonly supersedeClusterId?: number | undefined;
   /** The point of an interrupted restore into the cluster. */
   readonly unfinished?: string | undefined;
@@ -41,6 +45,9 @@ export async function decideBootstrap(
     const advice = "finish it with --bootstrap=if-exists, or accept partial data with rheactl restore --abort";
     throw new RheaError("OPERATION_REFUSED", `the restore of point ${unfinished} is unfinished: ${advice}`);
   }
+  const isPinned = (selector.atMs ?? selector.id ?? selector.clusterId) !== undefined;
+  if ((mode === "check" || isPinned) && !isPartlyRestored) await refuseOutdatedSource(repository, request, isPinned);
+  if (mode === "check") return "restore";
   const former = await formerClusters(repository, request);
   const newest = former.at(-1);
   const isInTheWay = newest !== undefined && newest.clusterId !== supersedeClusterId;
@@ -52,8 +59,35 @@ export async function decideBootstrap(
   if (mode === "if-exists" && isInTheWay && selector.clusterId === undefined)
     await refuseBesideStandby(repository, newest.clusterId);
   await waitUntilStopped(dependencies, request, former);
-  const isPinned = (selector.atMs ?? selector.id ?? selector.clusterId) !== undefined;
   return isInTheWay || isPinned || isPartlyRestored ? "restore" : "empty";
+}
+
+/**
+ * A fixed source may be left over from an earlier restore. The cluster that resulted has archived since, and restoring
+ * the same source again would drop all of that.
+ */
+async function refuseOutdatedSource(repository: Repository, request: BootstrapRequest, isHere: boolean): Promise<void> {
+  const { selector, supersedeClusterId } = request;
+  const all = await identifyClusters(repository, groupByCluster(await listChains(repository.store)));
+  const former = clustersNamed(all, selector.clusterName);
+  const newest = former.at(-1);
+  if (newest === undefined || newest.clusterId === supersedeClusterId) return;
+  let problem = `${repository.store.location} has backups of cluster ${newest.clusterId}, up to ${rfc3339(newest.last.timeMs)}`;
+  if (isHere) {
+    const point = await findPoint(repository, selector);
+    const originalId = all.find(({ clusterId }) => clusterId === point.clusterId)?.origin?.clusterId ?? point.clusterId;
+    const namesPoint = (selector.atMs ?? selector.id) !== undefined;
+    const successor = former.findLast(({ origin, restoredPoints }) => {
+      if (restoredPoints?.includes(point.id) === true) return true;
+      // Another point than last time is a new decision.
+      if (namesPoint && restoredPoints !== undefined) return false;
+      return origin?.clusterId === originalId && origin.timeMs > point.timeMs;
+    });
+    if (successor === undefined) return;
+    problem += `, and cluster ${successor.clusterId} was restored after point ${point.id} already`;
+  }
+  const advice = `to go back to the older data, set --supersede-cluster=${newest.clusterId}`;
+  throw new RheaError("ALREADY_EXISTS", `${problem}: ${advice}`);
 }
 
 /** The newest comes last. Other names count only if there is nothing else to restore, as after a rename. */

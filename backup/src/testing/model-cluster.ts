@@ -14,6 +14,8 @@ export class ModelCluster implements CutSource {
   readonly rows = new Map<string, string>();
   clusterId = 7;
   restoredFrom = "";
+  bootstrappedAtMs = 0;
+  skipped: Cut["skipped"];
   storeBoots = ["first"];
   storeTimesMs = (): number[] => [];
   regions = [{ start: "", end: "", revision: 1, trackedFromRevision: 0 }];
@@ -64,6 +66,8 @@ export class ModelCluster implements CutSource {
     return {
       clusterId,
       restoredFrom: this.restoredFrom,
+      bootstrappedAtMs: this.bootstrappedAtMs,
+      skipped: this.skipped,
       storeBoots,
       timeMs: this.#clock.wallMs(),
       storeTimesMs: this.storeTimesMs(),

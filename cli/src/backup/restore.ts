@@ -89,6 +89,10 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
         { ...dependencies, notify },
         { ...bootstrap, selector, unfinished: target.unfinished },
       );
+      if (bootstrap.mode === "check") {
+        await markChecked({ context, flags, progress, dependencies }, target);
+        return;
+      }
       if (start === "empty") {
         await openEmpty({ context, flags, progress, dependencies });
         return;
@@ -129,6 +133,12 @@ async function openEmpty({ context, flags, dependencies: { client } }: RestoreRu
   await client.admin.endRestore(STARTED_EMPTY);
   await printText(context, { result: "started-empty" }, "there is nothing to restore: the cluster starts empty\n");
   await writeResultFile(context.cli.cwd, flags.resultFile, { id: STARTED_EMPTY, time: new Date().toISOString() });
+}
+
+/** The cluster stays closed. PD's mark tells the operator to start the restore. */
+async function markChecked({ context, dependencies }: RestoreRun, { unfinished }: RestoreTarget): Promise<void> {
+  if (unfinished === undefined) await dependencies.client.admin.beginRestore(STARTED_EMPTY);
+  await printText(context, { result: "checked" }, "the restore supersedes no backups here\n");
 }
 
 async function abort(context: CommandContext, { yes = false }: RestoreFlags): Promise<void> {

@@ -2,6 +2,8 @@
  * Derives from a spec the `rheactl` commands that back up and restore, for pods and local processes alike. Pure. A
  * platform may run a job again after a crash, so every restore has `--skip-if-restored`.
  */
+import { isDeepStrictEqual } from "node:util";
+import { RESTORE_CHECK_LEVEL } from "@rhea/proto";
 import {
   isCrossNamespace,
   keyspaceNameOf,
@@ -13,6 +15,7 @@ import {
   type SecretTexts,
 } from "../api/index.js";
 import { defined } from "../defined.js";
+import type { PdView } from "../plan/index.js";
 
 /**
  * One run of `rheactl`. It follows from the spec alone, so it does not change with the operator's version. Its JSON is
@@ -77,8 +80,14 @@ export function startsFromBackups({ restoreFrom, standby }: RheaClusterSpec): bo
   return restoreFrom !== undefined || standby?.enabled === true;
 }
 
-/** Opens a new cluster. Without `restoreFrom`, it only checks that no former cluster has left backups. */
-export function clusterRestoreJob({ backup, restoreFrom }: RheaClusterSpec): Job | undefined {
+/**
+ * Opens a new cluster. Without `restoreFrom`, it only checks that no former cluster has left backups. A fixed source
+ * takes two jobs, because a job has one location: the first checks the destination, and marks the restore as begun.
+ */
+export function clusterRestoreJob(
+  { backup, restoreFrom }: RheaClusterSpec,
+  view?: Pick<PdView, "featureLevel" | "hasRestoreBegun">,
+): Job | undefined {
   const location = restoreFrom?.source ?? backup?.destination;
   if (location === undefined) return undefined;
   const {
@@ -89,18 +98,28 @@ export function clusterRestoreJob({ backup, restoreFrom }: RheaClusterSpec): Job
     resources = backup?.resources,
     podTemplate = backup?.podTemplate,
   } = restoreFrom ?? {};
+  const point = { at: time, id, "source-cluster": restoreFrom?.sourceClusterId };
+  const pod = defined({ resources, podTemplate });
+  if (backup !== undefined && (view?.featureLevel ?? 0) >= RESTORE_CHECK_LEVEL && view?.hasRestoreBegun !== true) {
+    const check = { bootstrap: "check", "supersede-cluster": backup.supersedeClusterId };
+    const job = { kind: "restore", location: backup.destination, ...pod } as const;
+    if (!isSameLocation(location, backup.destination)) return { ...job, flags: check };
+    if ((time ?? id ?? restoreFrom?.sourceClusterId) !== undefined) return { ...job, flags: { ...check, ...point } };
+  }
   const isOptional = ifExists === true && source === undefined;
   const bootstrap = restoreFrom === undefined ? "empty" : isOptional ? "if-exists" : undefined;
   const flags = {
     bootstrap,
     "supersede-cluster": bootstrap && backup?.supersedeClusterId,
-    at: time,
-    id,
-    "source-cluster": restoreFrom?.sourceClusterId,
+    ...point,
     "revision-margin": restoreFrom?.revisionMargin,
     "sequence-margin": restoreFrom?.sequenceMargin,
   };
-  return { kind: "restore", location, flags, ...defined({ resources, podTemplate }) };
+  return { kind: "restore", location, flags, ...pod };
+}
+
+function isSameLocation(a: BackupLocation, b: BackupLocation): boolean {
+  return a.s3?.url === b.s3?.url && a.s3?.endpoint === b.s3?.endpoint && isDeepStrictEqual(a.directory, b.directory);
 }
 
 /**

@@ -24,8 +24,7 @@ export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "me
 export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete" | "standby" | "drill";
 
 /**
- * The fields of `restoreFrom` that select a fixed source. If one stays set, a second restore would miss the backups
- * taken since the first.
+ * The fields of `restoreFrom` that select a fixed source. If one stays set, the next loss leaves the cluster closed.
  */
 const PINNING_FIELDS = ["source", "sourceClusterId", "time", "id"] as const;
 /** The stored message is cut at this text, so after a rewording the old advice would stay in it for good. */
@@ -111,7 +110,10 @@ function whyClosed({ backup, restoreFrom }: RheaClusterSpec, job: JobState): [re
   const closed = "the cluster refuses clients until";
   if (restoreFrom !== undefined) {
     if (problem !== undefined) {
-      const isPinned = PINNING_FIELDS.some((field) => restoreFrom[field] !== undefined);
+      const pins = pinsOf(restoreFrom);
+      const isPinned = pins !== "";
+      if (isPinned && errorCodeOf(job) === "ALREADY_EXISTS")
+        return ["BackupsExist", `${problem}; to restore the newest backup instead, remove ${pins}`];
       const mayStartEmpty = !isPinned && restoreFrom.ifExists !== true && causeOf(job).hasNoBackups === true;
       return ["RestoreFailed", mayStartEmpty ? `${problem}: to start empty, set restoreFrom.ifExists: true` : problem];
     }
@@ -142,10 +144,14 @@ function outcomeOf(
   return ["AlreadyInitialized", "spec.restoreFrom has no effect, because the cluster already exists"];
 }
 
-function pinningAdvice({ backup, restoreFrom }: RheaClusterSpec): string {
+function pinsOf(restoreFrom: RheaClusterSpec["restoreFrom"]): string {
   const fields = PINNING_FIELDS.filter((field) => restoreFrom?.[field] !== undefined);
-  if (backup === undefined || fields.length === 0) return "";
-  return PINNING_ADVICE + fields.map((field) => `restoreFrom.${field}`).join(", ");
+  return fields.map((field) => `restoreFrom.${field}`).join(", ");
+}
+
+function pinningAdvice({ backup, restoreFrom }: RheaClusterSpec): string {
+  const pins = pinsOf(restoreFrom);
+  return backup === undefined || pins === "" ? "" : PINNING_ADVICE + pins;
 }
 
 /** False while a cluster changes its role, or a standby does not keep up. */

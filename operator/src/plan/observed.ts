@@ -273,6 +273,8 @@ export interface PdView {
    * With `standby`, it refuses them until it is promoted.
    */
   readonly restoreGate?: "closed" | "manual" | "standby";
+  /** Whether a job has passed its check of the destination, or has begun to restore. */
+  readonly hasRestoreBegun?: boolean;
   /** The point of the last restore, if that finished. */
   readonly restoredFrom?: string;
   /** The evidence that PD has lost its data. The view then lists only PD's members. */

@@ -66,6 +66,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
     featureLevel: info.featureLevel,
     ...(info.restoredFrom ? { restoredFrom: info.restoredFrom } : {}),
     ...(info.restore ? { restoreGate: info.restore.atBootstrap ? ("closed" as const) : ("manual" as const) } : {}),
+    ...(info.restore?.backup ? { hasRestoreBegun: true } : {}),
     ...(info.restore?.backup === STANDBY_GATE ? { restoreGate: "standby" as const } : {}),
     ...(recordsLost === undefined ? {} : { recordsLost }),
     ...(isPartial ? { isPartial: true as const } : {}),

@@ -1787,7 +1787,7 @@ spec:
                       type: string
                       pattern: "^[1-9][0-9]{0,3}[hd]$"
                     supersedeClusterId:
-                      description: Lets a new cluster start empty although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there, or if restoreFrom requires a backup.
+                      description: Lets a new cluster start empty, or from the older data that restoreFrom names, although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there.
                       type: integer
                       format: int64
                       minimum: 1
@@ -1928,7 +1928,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                 restoreFrom:
-                  description: RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id.
+                  description: RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest, but with a leftover source, sourceClusterId, time or id the cluster stays closed after the next loss.
                   type: object
                   x-kubernetes-validations:
                     - rule: "!(has(self.time) && has(self.id))"

@@ -605,7 +605,7 @@ export interface BackupSpec {
   readonly schedule?: string;
   /** How far back a restore can go, in hours or days, such as 36h or 30d. Defaults to 7d. */
   readonly retention?: string;
-  /** Lets a new cluster start empty although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there, or if restoreFrom requires a backup. */
+  /** Lets a new cluster start empty, or from the older data that restoreFrom names, although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there. */
   readonly supersedeClusterId?: number;
   /** Copies unchanged regions into each base too, for a bucket that locks objects for a limited time. If unset, a base refers to older objects. */
   readonly fullBases?: boolean;
@@ -621,7 +621,7 @@ export interface BackupSpec {
   readonly podTemplate?: PodTemplate;
 }
 
-/** RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id. */
+/** RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest, but with a leftover source, sourceClusterId, time or id the cluster stays closed after the next loss. */
 export interface RestoreSpec {
   /** Starts the cluster empty if backup.destination has no backups, and otherwise restores once the former cluster has stopped archiving there. If unset, or with source, sourceClusterId, time or id, a missing backup is a failure. */
   readonly ifExists?: boolean;
@@ -713,7 +713,7 @@ export interface RheaClusterSpec {
   readonly networkPolicy?: NetworkPolicySpec;
   /** BackupSpec turns on continuous backup. Changing it restarts only the backup agent. */
   readonly backup?: BackupSpec;
-  /** RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id. */
+  /** RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest, but with a leftover source, sourceClusterId, time or id the cluster stays closed after the next loss. */
   readonly restoreFrom?: RestoreSpec;
   /** StandbySpec sets the cluster's role among those that share backup.destination. If unset, the cluster is to be the primary. */
   readonly standby?: StandbySpec;
@@ -4131,7 +4131,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "pattern": "^[1-9][0-9]{0,3}[hd]$"
             },
             "supersedeClusterId": {
-              "description": "Lets a new cluster start empty although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there, or if restoreFrom requires a backup.",
+              "description": "Lets a new cluster start empty, or from the older data that restoreFrom names, although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there.",
               "type": "integer",
               "format": "int64",
               "minimum": 1
@@ -4365,7 +4365,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "restoreFrom": {
-          "description": "RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id.",
+          "description": "RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest, but with a leftover source, sourceClusterId, time or id the cluster stays closed after the next loss.",
           "type": "object",
           "x-kubernetes-validations": [
             {

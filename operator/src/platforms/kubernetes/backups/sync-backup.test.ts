@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
+import { RESTORE_CHECK_LEVEL } from "@rhea/proto";
 import { Registry } from "prom-client";
 import type { RheaClusterSpec } from "../../../api/index.js";
 import { withBackupConditions } from "../../../backup/index.js";
@@ -31,6 +32,7 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
     restoreGate,
     restoredFrom: undefined as string | undefined,
     hasView: true,
+    view: {} as Partial<PdView>,
     nowMs: 0,
     report: {},
   };
@@ -53,7 +55,12 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
     };
     const observed = {
       view: environment.hasView
-        ? { isBootstrapped: true, restoreGate: environment.restoreGate, restoredFrom: environment.restoredFrom }
+        ? {
+            isBootstrapped: true,
+            restoreGate: environment.restoreGate,
+            restoredFrom: environment.restoredFrom,
+            ...environment.view,
+          }
         : undefined,
     };
     const times = { nowMs: environment.nowMs, wallMs: Date.parse(TIME) + environment.nowMs };
@@ -74,6 +81,27 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
   };
   return { api, environment, reconcile, registry, events };
 }
+
+describe("a fixed source in spec.restoreFrom", () => {
+  const elsewhere = { s3: { url: "s3://other/demo", credentialsSecret: "bucket" } };
+  for (const restoreFrom of [{ id: "p1" }, { source: elsewhere, id: "p1" }])
+    it(`is restored only after a check of the destination (${Object.keys(restoreFrom).join()})`, async () => {
+      const { api, environment, reconcile } = setUp({ backup, restoreFrom }, "closed");
+      const args = () => api.get(RESOURCES.pods, "demo-restore")?.spec?.containers[0]?.args?.join(" ") ?? "";
+      const isHere = !("source" in restoreFrom);
+      environment.view = { featureLevel: RESTORE_CHECK_LEVEL };
+      await reconcile();
+      assert.match(args(), new RegExp(`--from=${backup.destination.s3.url} .*--bootstrap=check`));
+      assert.equal(args().includes("--id=p1"), isHere);
+      api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(1, "error ALREADY_EXISTS: set --supersede-cluster=2\n"));
+      assert.match(await reconcile(), /Stalled=True BackupsExist: .*supersedeClusterId: 2; .* remove .*restoreFrom.id/);
+      environment.view = { ...environment.view, hasRestoreBegun: true };
+      await reconcile();
+      await reconcile();
+      assert.match(args(), new RegExp(`--from=${(isHere ? backup.destination : elsewhere).s3.url} .*--id=p1`));
+      assert.doesNotMatch(args(), /--bootstrap/);
+    });
+});
 
 describe("spec.backup", () => {
   it("labels a running agent with the commonMetadata, without a restart", async () => {

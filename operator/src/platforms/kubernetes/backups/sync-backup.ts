@@ -98,12 +98,14 @@ async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobSt
   const name = restorePodName(identity);
   const pod = findJobPod(context, name);
   const state = jobStateOf(pod);
+  const { view } = context.observed;
   if (context.plan.mode !== "Reconcile" || gate === "unknown") return state;
-  const job = gate === "open" || gate === "closed" ? clusterRestoreJob(object.spec) : undefined;
+  const job = gate === "open" || gate === "closed" ? clusterRestoreJob(object.spec, view) : undefined;
   // A restore opens the gate shortly before it reports its result.
   if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running"))
     await removePod(context, pod);
-  else if (gate === "closed" && (pod !== undefined || canStartRestore(context))) {
+  // Which job is due depends on PD's view.
+  else if (gate === "closed" && view !== undefined && (pod !== undefined || canStartRestore(context))) {
     const current = await ensureJobPod(context, name, job);
     return object.spec.restoreFrom === undefined && lacksBootstrap(current) ? openUnchecked(context) : current;
   }

@@ -88,7 +88,7 @@ export class LocalBackups {
     const restored = restoredCondition(
       spec,
       gate,
-      await this.#syncRestore(gate, canStart && isReady(plan.status)),
+      await this.#syncRestore(gate, view, canStart && isReady(plan.status)),
       this.#conditions,
       view,
     );
@@ -137,10 +137,10 @@ export class LocalBackups {
     this.#conditions = conditions;
   }
 
-  async #syncRestore(gate: Gate, canStart: boolean): Promise<JobState> {
-    const job = clusterRestoreJob(this.#platform.state.accepted.spec);
+  async #syncRestore(gate: Gate, view: PdView | undefined, canStart: boolean): Promise<JobState> {
+    const job = clusterRestoreJob(this.#platform.state.accepted.spec, view);
     if (job === undefined) await this.#jobs.stop(RESTORE);
-    return job !== undefined && gate === "closed" && canStart
+    return job !== undefined && gate === "closed" && canStart && view !== undefined
       ? this.#jobs.ensure(RESTORE, job)
       : this.#jobs.state(RESTORE);
   }

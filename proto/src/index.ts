@@ -65,6 +65,7 @@ export {
   requestParts,
 } from "./request-parts.js";
 export { RouteMask, isPlaceholder } from "./route-mask.js";
+export { decodeLock, encodeLock, ownerOf, type LockRecord } from "./lock-record.js";
 export { ROW_KINDS, rowPrefixes, type RestoredKind, type RowPrefix } from "./row-kinds.js";
 export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.js";
 export { toBytes } from "./to-bytes.js";
@@ -87,7 +88,7 @@ export {
   type IdempotentLockResult,
   type IdempotentOptions,
 } from "./idempotent-calls.js";
-export { STANDBY_CALLS, standbyCallsOf, type StandbyCalls, type StoredRow } from "./standby-calls.js";
+export { STANDBY_CALLS, standbyCallsOf, type HeldLock, type StandbyCalls, type StoredRow } from "./standby-calls.js";
 export { CHECK_GATE, DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE, awaitsPrimaryCheck } from "./standby.js";
 export { OPENING_PHASES, PROTOCOL_VERSION } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";

@@ -25,7 +25,7 @@ export const LOCK_LIMITS = {
   minLeaseMs: 100,
   maxLeaseMs: 86_400_000,
   contextBytes: 1_024,
-  /** An exact length, and part of the stored layout of a lock (store/src/format/lock-record.ts). */
+  /** An exact length, and part of the stored layout of a lock (lock-record.ts). */
   acquirerBytes: 16,
   /** The long-poll timeout of a lock wait. */
   waitMs: 5_000,

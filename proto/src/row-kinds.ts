@@ -4,7 +4,7 @@ interface RowKind {
   /** The first character of the engine key. Upper case is reserved for other records of stores and snapshots. */
   readonly prefix: Lowercase<string>;
   /** `resolved`: backups hold the rows, and a restore turns them into values. */
-  readonly backup: "restored" | "resolved" | "omitted";
+  readonly backup: "restored" | "resolved";
 }
 
 /** Snapshots hold every kind, and replica digests hash them in this order. */
@@ -12,7 +12,7 @@ export const ROW_KINDS = {
   values: { prefix: "d", backup: "restored" },
   /** The rows of etcd keyspaces, each under the start of its region's range. No user's command reaches them. */
   keyspaces: { prefix: "e", backup: "restored" },
-  locks: { prefix: "k", backup: "omitted" },
+  locks: { prefix: "k", backup: "restored" },
   sequences: { prefix: "s", backup: "restored" },
   /** The locks and pending writes of cross-region transactions. */
   intents: { prefix: "t", backup: "resolved" },

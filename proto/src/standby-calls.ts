@@ -1,5 +1,5 @@
 /** What a client offers the backup agent besides its public calls (docs/internals/standby.md). */
-import type { Fence, FenceInit, Mirror } from "../gen/rhea.js";
+import type { Fence, FenceInit, LockCommand, Mirror } from "../gen/rhea.js";
 
 /** The property under which a client has them. */
 export const STANDBY_CALLS = Symbol("standby calls");
@@ -8,6 +8,10 @@ export const STANDBY_CALLS = Symbol("standby calls");
 export type StoredRow =
   | { readonly kind: "put"; readonly key: string; readonly value: Buffer; readonly expiresAtMs: number }
   | { readonly kind: "delete"; readonly key: string };
+
+export interface HeldLock extends Pick<LockCommand, "acquirer" | "claim" | "context" | "leaseMs"> {
+  readonly key: string;
+}
 
 interface KeyRange {
   readonly start: string;
@@ -21,6 +25,10 @@ interface CallOptions {
 
 /** For administrators. Keys are Latin-1. */
 export interface StandbyCalls {
+  /** Needs no call once the client has reached its cluster. */
+  clusterId(options: CallOptions): Promise<number>;
+  /** Takes those of the locks that are free, for their former holders. Each gets a new fencing token. */
+  takeLocks(locks: readonly HeldLock[]): Promise<void>;
   /** Closes PD's restore gate. Resolves to a Unix time above that of every timestamp which PD has issued. */
   closeGate(generation: number, options: CallOptions & { readonly force?: boolean }): Promise<number>;
   /** Rejects with OPERATION_REFUSED if the gate was closed at a later generation. */

@@ -3,7 +3,7 @@
  * after any interruption.
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import type { ClusterConfigInit, RestoredKind } from "@rhea/proto";
+import { STARTED_EMPTY, type ClusterConfigInit, type RestoredKind } from "@rhea/proto";
 import { listChains } from "../repository/catalog.js";
 import { earliestTimeOf } from "../repository/data-order.js";
 import { resolvePoint } from "../repository/resolve.js";
@@ -13,6 +13,7 @@ import { NAMESPACE } from "./materialize.js";
 import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
 import { planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
 import { restoreKeyspaces } from "./load-keyspaces.js";
+import { restoreLocks } from "./locks.js";
 import { preSplit } from "./pre-split.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 import { planSettings } from "./settings.js";
@@ -23,6 +24,8 @@ import { inspectTarget, type RestoreTarget } from "./target.js";
 export interface RestorePlan extends CounterPlan {
   readonly target: RestoreTarget;
   readonly sequenceCount: number;
+  /** The target is the cluster that wrote the backup. */
+  readonly hasLiveLocks: boolean;
   readonly keyspaces: readonly KeyspaceStep[];
   /** The settings and users that will change. */
   readonly config: ClusterConfigInit;
@@ -71,7 +74,9 @@ async function planFrom(
   const { scope, revisionMargin, sequenceMargin } = request;
   const [point, newest] = [source.chosen.point, source.newest.point];
   const isSameCluster = target.info.clusterId === newest.clusterId;
-  const hasLiveCounters = scope.kind === "prefix" && isSameCluster && (revisionMargin ?? sequenceMargin) === undefined;
+  // A cluster that began after the point has only the id in common with the one that wrote it.
+  const hasPoint = isSameCluster && target.info.bootstrappedAt <= newest.timeMs;
+  const hasLiveCounters = scope.kind === "prefix" && hasPoint && (revisionMargin ?? sequenceMargin) === undefined;
   const counters = { request, source, hasLiveCounters, margins: marginsAfter(request, nowMs - earliestTimeOf(newest)) };
   let sequenceCount = 0;
   for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
@@ -81,7 +86,7 @@ async function planFrom(
       `point ${newest.id} is dated in the future: this machine's clock is behind, or the backup's was ahead`,
     );
   const { unfinished = point.id } = target;
-  if (unfinished !== point.id)
+  if (unfinished !== point.id && unfinished !== STARTED_EMPTY)
     warnings.push(`the unfinished restore was of another point: to continue that one, use --id ${unfinished}`);
   if (scope.kind === "prefix" && !(await checkPrefixKeys(request, source))) {
     const problem = `restore point ${point.id} has no keys with prefix ${JSON.stringify(fromLatin1(scope.from).toString())}`;
@@ -92,7 +97,8 @@ async function planFrom(
     warnings.push(message);
   }
   const keyspaces = await planKeyspaces({ dependencies, request, source, target, nowMs, warnings });
-  const plan = { ...counters, target, sequenceCount, keyspaces, warnings };
+  const hasLiveLocks = hasPoint && (scope.kind === "prefix" || target.conflict !== undefined);
+  const plan = { ...counters, target, sequenceCount, hasLiveLocks, keyspaces, warnings };
   if (scope.kind !== "cluster") return { ...plan, config: {} };
   // A cluster that is rolled back in place keeps its own users, which are newer than any in the backup.
   const users =
@@ -152,13 +158,17 @@ export async function applyRestore(
   }
   const write = {
     sequences: () => restoreCounters(client, plan, dependencies.nowMs()),
+    // A cluster that has served since the point knows best which locks are held.
+    locks: () => (plan.hasLiveLocks ? undefined : restoreLocks(client, plan)),
     values: () => restoreKeys(dependencies, request, source.chosen),
     keyspaces: () => restoreKeyspaces(dependencies, plan.keyspaces),
   } satisfies Record<RestoredKind, unknown>;
   // Counters come first, because a prefix restore does not block clients, which see its keys immediately.
   if (kind !== "keyspace") await write.sequences();
+  if (kind === "prefix") await write.locks();
   const keys = await write.values();
   await write.keyspaces();
+  if (kind === "cluster") await write.locks();
   if (kind === "cluster") await client.admin.endRestore(id);
   return { keys, warnings };
 }

@@ -3,7 +3,7 @@
  * permissions.
  */
 import { RheaError, type KeyRange } from "@rhea/common";
-import { rowPrefixes } from "@rhea/proto";
+import { ROW_KINDS, rowPrefixes } from "@rhea/proto";
 import type { ChainSummary } from "../repository/catalog.js";
 import { earliestTimeOf } from "../repository/data-order.js";
 import { newestPoints, resolvePoint } from "../repository/resolve.js";
@@ -23,7 +23,7 @@ export interface OpenPoint extends MaterializedPoint {
 export interface RestoreSource {
   readonly chosen: OpenPoint;
   /**
-   * The same as `chosen` if there is no later point. Otherwise only its sequences and keyspaces are read. A restore
+   * The same as `chosen` if there is no later point. Otherwise its values are not read. A restore
    * must not reissue numbers or bring back revoked rights, so it takes those from here.
    */
   readonly newest: OpenPoint;
@@ -37,7 +37,7 @@ export interface RestoreSource {
 
 const NAMESPACES_OF = {
   cluster: rowPrefixes("restored"),
-  prefix: [NAMESPACE.values, NAMESPACE.sequences],
+  prefix: [NAMESPACE.values, ROW_KINDS.locks.prefix, NAMESPACE.sequences],
   keyspace: [NAMESPACE.keyspaces],
 } as const;
 

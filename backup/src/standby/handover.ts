@@ -42,8 +42,8 @@ export function isCaughtUp({ position }: SiteRecord, newest: ManifestEntry): boo
 export const asksForPromotion = ({ role, wantsPrimary }: SiteRecord): boolean => role === "Standby" && wantsPrimary;
 
 /**
- * Backups leave locks out. Their leases count from now, so they end no earlier on the successor. Expired keys that
- * await the sweep are listed too: their copies last longer by the standby's lag, and would return.
+ * Lists the locks, with leases that count from now, and the expired keys that await the sweep. The standby's copies of
+ * both last longer by its lag, so those keys would return.
  */
 async function archiveLocks({ site, repository }: Dependencies): Promise<string> {
   const { record, generation } = site;

@@ -69,6 +69,11 @@ export class LocalSite {
     this.generation = fence?.generation ?? 0;
   }
 
+  /** Whether the record is that of another cluster, from whose volumes this one was copied. */
+  async isCopy(): Promise<boolean> {
+    return this.stored !== undefined && this.stored.clusterId !== (await this.calls.clusterId(this.call));
+  }
+
   async observe(): Promise<void> {
     const [[fence], info] = await Promise.all([
       this.calls.fences(FIRST_REGION, this.call),

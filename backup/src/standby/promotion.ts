@@ -11,6 +11,7 @@ import type { Repository } from "../repository/restore-point.js";
 import { currentEpoch, siteOf, withEpoch, type Position } from "../repository/sites.js";
 import { TIMESTAMP_MARGIN_MS, saturatingSum } from "../restore/counters.js";
 import type { Batches } from "../restore/layers.js";
+import { restartedLeaseMs } from "../restore/locks.js";
 import { ALL_KEYS, engineRange } from "../restore/materialize.js";
 import { refusal, type LocalSite } from "./local-site.js";
 import { mirrorRows } from "./mirror-rows.js";
@@ -31,6 +32,14 @@ function wholePosition({ record: { position, applying } }: LocalSite): Position 
       ? "its first copy is unfinished, or that after a drill"
       : "it must first finish applying a point from the location";
   throw refusal("OPERATION_REFUSED", `the standby cannot be promoted, because ${why}`);
+}
+
+/** The standby's locks, which are those of its position, with leases that begin now. */
+async function restartedLocks({ calls, call }: LocalSite): Promise<StoredRow[]> {
+  const rows = await calls.allRows(ROW_KINDS.locks.prefix, ALL_KEYS, call);
+  return rows.map((row) =>
+    row.kind === "put" ? { ...row, expiresAtMs: restartedLeaseMs(row.value, row.expiresAtMs) } : row,
+  );
 }
 
 /** Replaces the locks, and returns a revision above that of every row. */
@@ -88,7 +97,7 @@ export async function beginFailover(
     epochs,
     location,
     isUnannounced: true,
-    promotedRevision: (await prepare(site, [])) + revision,
+    promotedRevision: (await prepare(site, await restartedLocks(site))) + revision,
   });
 }
 
@@ -116,7 +125,7 @@ export async function finishPromotion(site: LocalSite): Promise<void> {
 
 /** A drill begins no epoch. Its position only says where its data came from. */
 export async function beginDrill(site: LocalSite): Promise<void> {
-  await site.update({ role: "Drill", promotedRevision: await prepare(site, []) });
+  await site.update({ role: "Drill", promotedRevision: await prepare(site, await restartedLocks(site)) });
 }
 
 /** Keyspaces are compacted as in a failover. Native counters get no margin, because that would outlast the drill. */

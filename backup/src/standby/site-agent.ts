@@ -18,6 +18,7 @@ import { Archiver } from "./archiver.js";
 import { isCopiedIn } from "./foreign-epochs.js";
 import { HANDOVER_POLL_MS } from "./handover.js";
 import { join } from "./join.js";
+import { leaveGroup } from "./leave-group.js";
 import { LocalSite, refusal } from "./local-site.js";
 import { PrimaryChecker } from "./primary-check.js";
 import { fromLocation, readable, type RoleOptions, type Sites } from "./role-options.js";
@@ -156,11 +157,12 @@ export class SiteAgent {
     try {
       const { site, roles } = (this.#local ??= await this.#connect());
       const [failure, sites] = await Promise.all([
-        this.#load(site).catch((thrown: unknown) => RheaError.from(thrown)),
+        this.#load(site, roles).catch((thrown: unknown) => RheaError.from(thrown)),
         fromLocation(this.#options, this.#reader.read()).catch((thrown: unknown) => RheaError.from(thrown)),
       ]);
       if (!(sites instanceof RheaError)) this.#sites = sites;
       if (failure !== undefined) {
+        if (await site.isCopy()) throw failure;
         await this.#closeIfSuperseded(site, readable(sites));
         await this.#confirmIfPrimary(site, sites);
         throw failure;
@@ -186,8 +188,9 @@ export class SiteAgent {
     return { site, roles: new Roles(site, this.#archiver, this.#reader, this.#options) };
   }
 
-  async #load(site: LocalSite): Promise<undefined> {
+  async #load(site: LocalSite, { follower }: Roles): Promise<undefined> {
     await site.load();
+    if (await site.isCopy()) await leaveGroup(site, follower, this.#options);
     this.#isLoaded = true;
     if (site.stored === undefined && this.#options.isStandby !== true) this.#archiver.start();
     this.#isReplaced = this.#claim.isSuperseded(site.stored?.agent);

@@ -18,6 +18,7 @@ import {
   keyspaceOfKey,
   toBytes,
   type FenceInit,
+  type HeldLock,
   type KvResult,
   type ReadInit,
   type StandbyCalls,
@@ -27,7 +28,7 @@ import type { PdClient } from "../admin/pd-client.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import type { Operation } from "../sending/operation.js";
-import { commandResult, readResult, send, type CallContext } from "./call-context.js";
+import { commandResult, encodeCommand, readResult, send, type CallContext } from "./call-context.js";
 import { fanOut, type FanOutWork, type PartFailure, type Piece } from "./fan-out.js";
 
 /** A call to PD waits for about a second. */
@@ -57,6 +58,20 @@ export class RoutedStandbyCalls implements StandbyCalls {
   constructor(ctx: CallContext, pd: PdClient) {
     this.#ctx = ctx;
     this.#pd = pd;
+  }
+
+  async clusterId(options: CallOptions): Promise<number> {
+    const { header } = this.#pd;
+    return header.clusterId || (await this.#pd.call(PdMethods.ClusterInfo, {}, this.#withTimeout(options))).clusterId;
+  }
+
+  async takeLocks(locks: readonly HeldLock[]): Promise<void> {
+    const take = ({ key, ...lock }: HeldLock) => {
+      const encode = (operation: Operation): void =>
+        encodeCommand(this.#ctx, operation, { kind: CommandKind.CMD_LOCK, key: fromLatin1(key), lock });
+      return send(this.#ctx, { name: "takeLocks", routeKey: key, encode, decode: commandResult }, {});
+    };
+    await Promise.all(locks.map(take));
   }
 
   async closeGate(generation: number, options: CallOptions & { readonly force?: boolean }): Promise<number> {

@@ -11,7 +11,7 @@ import type { SimStore } from "../world/sim-store.js";
 
 type Region = NonNullable<ReturnType<RunningStore["engine"]["internal"]>>;
 
-/** The engine's key prefixes for values, keyspace rows and sequences. */
+/** The engine's key prefixes for values, keyspace rows, locks and sequences. */
 export const NAMESPACES: readonly string[] = rowPrefixes("restored");
 /** A restore point's time is rounded to whole milliseconds, so any state within this distance may match it. */
 export const ROUNDING_MS = 0.5;

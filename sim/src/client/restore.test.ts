@@ -191,6 +191,34 @@ describe("a restore", function () {
     assert.ok(regionsOf(target.cluster).some((region) => region.start === "m"));
   });
 
+  it("keeps the locks of the chosen and the newest point taken for their whole leases @slow", async () => {
+    const repository = newRepository();
+    const [source, target] = [await start(repository), await start(repository)];
+    const options = { leaseMs: 60_000, watchdog: false };
+    const { id } = await source.run(async () => {
+      const [early, released] = [source.kv.lock("early", options), source.kv.lock("released", options)];
+      await Promise.all([early.lock(), released.lock(), source.kv.put("a", "1")]);
+      await released.unlock();
+      await sleep(processEnvironment(source.cluster, "wait").scheduler, 40_000);
+      const point = await source.backup();
+      await Promise.all([early.unlock(), source.kv.lock("late", options).lock()]);
+      await source.backup();
+      // The cluster itself knows that the lock is free.
+      await source.restore({ selector: { id: point.id }, onConflict: "replace" });
+      assert.equal(await source.kv.lock("early", options).tryLock(), true);
+      return point;
+    });
+    await target.run(async () => {
+      const { scheduler } = processEnvironment(target.cluster, "wait");
+      const take = (...names: string[]) => Promise.all(names.map((name) => target.kv.lock(name, options).tryLock()));
+      await target.restore({ selector: { id } });
+      await sleep(scheduler, 50_000);
+      assert.deepEqual(await take("early", "late", "released"), [false, false, true]);
+      await sleep(scheduler, 11_000);
+      assert.deepEqual(await take("early", "late"), [true, true]);
+    });
+  });
+
   it("never repeats a version, even in a new cluster with the same id @slow", async () => {
     const repository = newRepository();
     const issued = new Set<string>();

@@ -24,14 +24,6 @@ export const STANDBY_MUTANTS: readonly TestedMutant[] = [
     test: SWITCHOVERS,
   },
   {
-    name: "takeoverDropsLocks",
-    file: "backup/src/standby/promotion.ts",
-    find: "[ROW_KINDS.values, ROW_KINDS.locks]",
-    replace: "[ROW_KINDS.values]",
-    breaks: "a successor grants a lock that a client of the former primary still holds",
-    test: SWITCHOVERS,
-  },
-  {
     name: "failbackKeepsDivergedRows",
     file: "backup/src/standby/delta.ts",
     find: "if (isFullCopy) copied.push({ start, end });",

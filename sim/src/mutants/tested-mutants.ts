@@ -176,8 +176,8 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "renewalIsLost",
     file: "store/src/region/commands/locks.ts",
-    find: "Math.max(held.endsAt, timestamp + requested.leaseMs)",
-    replace: "Math.max(held.endsAt, timestamp)",
+    find: "Math.max(held.endsAt, apply.timestamp + requested.leaseMs)",
+    replace: "Math.max(held.endsAt, apply.timestamp)",
     breaks: "a renewal is acknowledged, and the lease ends as before",
     test: ["sim/src/mixed-campaign.test.ts", "linearizable with every command"],
   },

@@ -10,6 +10,7 @@ function nameOf({ read, command }: KvOperation): string {
   const { kind, value } = Command.decode(command);
   if (kind !== CommandKind.CMD_FENCE || value === null) return nameIn(CommandKind, kind);
   const { record, mode } = Fence.decode(value);
+  if (record === "") return "record deleted";
   return record === null ? nameIn(FenceMode, mode) : `record ${(JSON.parse(record) as { role: string }).role}`;
 }
 

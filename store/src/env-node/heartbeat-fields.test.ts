@@ -171,9 +171,9 @@ for (const kind of ["leveldb", "memory"] as const) {
         [{ kind: ReadKind.READ_REVERSE_SCAN, keysOnly: true, limit: 2 }, 2, 20],
         [{ kind: ReadKind.READ_LATEST_SEQUENCE, key: b("seq") }, 1, 3 + 8],
         [{ kind: ReadKind.READ_SCAN_SEQUENCES }, 1, 3 + 8],
-        [{ kind: ReadKind.READ_LOCK, key: b("lock") }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
-        [{ kind: ReadKind.READ_WATCH_LOCK, key: b("lock") }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
-        [{ kind: ReadKind.READ_SCAN_LOCKS }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
+        [{ kind: ReadKind.READ_LOCK, key: b("lock") }, 1, 4 + 29 + LOCK_LIMITS.acquirerBytes],
+        [{ kind: ReadKind.READ_WATCH_LOCK, key: b("lock") }, 1, 4 + 29 + LOCK_LIMITS.acquirerBytes],
+        [{ kind: ReadKind.READ_SCAN_LOCKS }, 1, 4 + 29 + LOCK_LIMITS.acquirerBytes],
         [{ ...watch, changes: { from } }, 3, 30],
         // Like a backup, a standby's comparison is no load that PD should balance.
         [{ kind: ReadKind.READ_ROWS, rowKind: "d" }, 0, 0],

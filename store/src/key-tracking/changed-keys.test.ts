@@ -35,10 +35,10 @@ describe("changed keys", () => {
     fc.assert(property);
   });
 
-  it("leave out locks, however many revisions those take", () => {
+  it("pass over revisions without keys, however many", () => {
     const keys = new ChangedKeys(new TrackingBudget());
     keys.begin(1)?.add("da");
-    for (let revision = 2; revision < 70_000; revision++) keys.begin(revision)?.add("klock");
+    for (let revision = 2; revision < 70_000; revision++) keys.begin(revision);
     keys.begin(70_000)?.add("db");
     assert.deepEqual(listed(keys, 0, 70_000), ["da", "db"]);
     assert.deepEqual(listed(keys, 69_999, 70_000), ["db"]);

@@ -3,19 +3,14 @@
  * `begin` discards the earlier history, so merges and raised revisions need no hook: they only force a full copy.
  */
 import { firstWhere } from "@rhea/common";
-import { rowPrefixes } from "@rhea/proto";
 import type { KvRange } from "../kv/engine.js";
 import { KeyChunk } from "./key-chunk.js";
 import type { TrackingBudget } from "./tracking-budget.js";
 
 /** A region's chunks grow, so that thousands of rarely written regions stay cheap. */
 const CHUNK_BYTES = { first: 128, largest: 8 << 10 } as const;
-const OMITTED = rowPrefixes("omitted").map((prefix) => prefix.charCodeAt(0));
 
-/**
- * The chunks list all keys written after `fromRevision`, except locks, which are not backed up. They may include keys
- * of regions that have split off.
- */
+/** The chunks list all keys written after `fromRevision`. They may include keys of regions that have split off. */
 export interface KeyHistory {
   readonly fromRevision: number;
   /** Oldest first. */
@@ -53,7 +48,7 @@ export class ChangedKeys {
   }
 
   add(key: string): void {
-    if (OMITTED.includes(key.charCodeAt(0)) || this.#open?.tryAppend(this.#revision, key) === true) return;
+    if (this.#open?.tryAppend(this.#revision, key) === true) return;
     const spareBytes = Math.min(CHUNK_BYTES.first * 2 ** this.#chunks.length, CHUNK_BYTES.largest);
     this.#startChunk(new KeyChunk(this.#revision, key, spareBytes));
   }

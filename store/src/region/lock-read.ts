@@ -1,9 +1,8 @@
 /** Serves the reads of one lock on the leader: returns its owner, or long-polls until it is free or changes hands. */
 import { prefixedLatin1 } from "@rhea/common";
-import type { Read, ReadResultInit } from "@rhea/proto";
+import { decodeLock, ownerOf, type Read, type ReadResultInit } from "@rhea/proto";
 import type { ExpiryFilter } from "./expiry/expiry-filter.js";
 import { LOCKS } from "../format/keys.js";
-import { decodeLock, ownerOf } from "../format/lock-record.js";
 import { decodeEnvelope, valueIn } from "../format/value-envelope.js";
 import { notLeaderError } from "./epoch-errors.js";
 import { ownKey } from "./read-rows.js";

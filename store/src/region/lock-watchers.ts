@@ -1,7 +1,6 @@
 /** The reads on a region's leader that wait for a lock to change hands. They take no place in its queue. */
 import type { Scheduler } from "@rhea/common";
-import { LIMITS, LOCK_LIMITS, type LockWait } from "@rhea/proto";
-import { decodeLock } from "../format/lock-record.js";
+import { LIMITS, LOCK_LIMITS, decodeLock, type LockWait } from "@rhea/proto";
 import { valueIn } from "../format/value-envelope.js";
 import type { ReplySink } from "./reply-sink.js";
 

@@ -15,10 +15,19 @@ import {
   toLatin1,
   type KeyRange,
 } from "@rhea/common";
-import { LIMITS, LockOwner, ReadKind, toBytes, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
+import {
+  LIMITS,
+  LockOwner,
+  ReadKind,
+  toBytes,
+  decodeLock,
+  ownerOf,
+  type KeyValueInit,
+  type Read,
+  type ReadResultInit,
+} from "@rhea/proto";
 import { createYielder, eachInSlices } from "../base/time-slices.js";
 import { DATA, LOCKS, SEQUENCES, namespaceRange } from "../format/keys.js";
-import { decodeLock, ownerOf } from "../format/lock-record.js";
 import { expiryGroupOf, revisionOf, valueIn } from "../format/value-envelope.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";

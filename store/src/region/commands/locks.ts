@@ -3,9 +3,18 @@
  * arrive at any time, so each carries its `claim`, the acquirer's attempt number, and cannot affect a later attempt.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";
+import {
+  CommandKind,
+  LOCK_LEASE_LEVEL,
+  LOCK_LIMITS,
+  decodeLock,
+  encodeLock,
+  ownerOf,
+  type Command,
+  type LockCommand,
+  type LockRecord,
+} from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
-import { decodeLock, encodeLock, ownerOf, type LockRecord } from "../../format/lock-record.js";
 import { checkKey } from "./checks.js";
 import { NOT_APPLIED, applied, type Decision, type ApplyContext, type View } from "./decision.js";
 
@@ -21,18 +30,24 @@ const readSet = (command: Command): readonly string[] => [lockKey(command)];
 const isOwn = (held: LockRecord, requested: LockCommand): boolean =>
   Buffer.compare(held.acquirer, requested.acquirer) === 0;
 
+function leaseOf({ leaseMs }: LockCommand, { featureLevel = 0 }: ApplyContext, held?: LockRecord): number | undefined {
+  return featureLevel < LOCK_LEASE_LEVEL ? held?.leaseMs : Math.max(leaseMs, held?.leaseMs ?? 0);
+}
+
 /** An acquirer that retries has missed or abandoned its earlier grant, so it gets a new one. */
-const take: Outcome = (held, requested, { timestamp, revision }) => {
+const take: Outcome = (held, requested, apply) => {
   if (held !== undefined && !(isOwn(held, requested) && held.claim < requested.claim)) return "refused";
-  const { acquirer, claim, context, leaseMs } = requested;
+  const { acquirer, claim, context } = requested;
+  const [endsAt, leaseMs] = [apply.timestamp + requested.leaseMs, leaseOf(requested, apply)];
   // The response has no field for the token: the client takes the result's revision, so the two must be equal.
-  return { acquirer, claim, context, fencingToken: revision, endsAt: timestamp + leaseMs };
+  return { acquirer, claim, context, fencingToken: apply.revision, endsAt, leaseMs };
 };
 
-const renew: Outcome = (held, requested, { timestamp }) =>
-  held !== undefined && isOwn(held, requested) && held.claim === requested.claim
-    ? { ...held, endsAt: Math.max(held.endsAt, timestamp + requested.leaseMs) }
-    : "refused";
+const renew: Outcome = (held, requested, apply) => {
+  if (held === undefined || !isOwn(held, requested) || held.claim !== requested.claim) return "refused";
+  const endsAt = Math.max(held.endsAt, apply.timestamp + requested.leaseMs);
+  return { ...held, endsAt, leaseMs: leaseOf(requested, apply, held) };
+};
 
 /** Also releases earlier claims, because an acquirer that gives up does not know which one was granted. */
 const release: Outcome = (held, requested) =>

@@ -7,11 +7,11 @@ import {
   LIMITS,
   MAX_RAISED_REVISION,
   Mirror,
+  decodeLock,
   type Command,
   type StoredRow,
 } from "@rhea/proto";
 import { LOCKS, USER_NAMESPACES } from "../../format/keys.js";
-import { decodeLock } from "../../format/lock-record.js";
 import { checkKeyCount } from "./checks.js";
 
 const MAX_RECORD_LENGTH = 64 << 10;

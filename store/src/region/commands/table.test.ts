@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { Command, CommandKind, isPackOfPuts, type CommandInit } from "@rhea/proto";
+import { Command, CommandKind, isPackOfPuts, encodeLock, type CommandInit } from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
-import { encodeLock } from "../../format/lock-record.js";
 import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
 
 const MOMENT = { timestamp: 1_000, revision: 7 };

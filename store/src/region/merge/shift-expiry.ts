@@ -3,10 +3,9 @@
  * the later one would expire leases early, and the earlier one would revive expired rows, so each source row keeps its
  * remaining TTL.
  */
-import type { RowPrefix } from "@rhea/proto";
+import { decodeLock, encodeLock, type RowPrefix } from "@rhea/proto";
 import { createYielder } from "../../base/time-slices.js";
 import { DATA, INTENTS, KEYSPACES, LOCKS, SEQUENCES, TXN_RECORDS, rowRanges } from "../../format/keys.js";
-import { decodeLock, encodeLock } from "../../format/lock-record.js";
 import { encodeEnvelope, expiryGroupOf, expiryOf, revisionOf, valueIn } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
 import { expiringRows } from "../expiry/expiring-rows.js";

@@ -1,9 +1,8 @@
 /** Applies CMD_MIRROR, which writes rows of the primary's archive into a standby's region. */
 import { RheaError } from "@rhea/common";
 import { ROW_OVERHEAD } from "@rhea/etcd";
-import { FenceMode, keyspaceAt, type Command, type Extent, type StoredRow } from "@rhea/proto";
+import { FenceMode, keyspaceAt, decodeLock, encodeLock, type Command, type Extent, type StoredRow } from "@rhea/proto";
 import { KEYSPACES, LOCKS } from "../../format/keys.js";
-import { decodeLock, encodeLock } from "../../format/lock-record.js";
 import { encodeEnvelope, valueIn } from "../../format/value-envelope.js";
 import { decodeMirror } from "../commands/standby.js";
 import { whyUnsplittable } from "../keyspace/unsplittable.js";

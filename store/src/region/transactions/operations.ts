@@ -2,11 +2,20 @@
  * The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1, type KeyRange } from "@rhea/common";
-import { MIN_LEVEL, rulesAt, CommandKind, LIMITS, TRANSACTION_LIMITS, TxnOp, TxnResult, toBytes } from "@rhea/proto";
+import {
+  MIN_LEVEL,
+  rulesAt,
+  CommandKind,
+  LIMITS,
+  TRANSACTION_LIMITS,
+  TxnOp,
+  TxnResult,
+  toBytes,
+  decodeLock,
+} from "@rhea/proto";
 import { RangeDigest, highestKeyOf, isRangeCheck } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
 import { DATA, LOCKS } from "../../format/keys.js";
-import { decodeLock } from "../../format/lock-record.js";
 import { checkKey, checkKeyCount, checkTtl, checkValue } from "../commands/checks.js";
 import {
   NOT_APPLIED,

@@ -21,7 +21,8 @@ describe("a status port that is flooded", () => {
     return { socket, closed: new Promise((resolve) => socket.on("error", resolve).on("close", resolve).resume()) };
   }
 
-  it("closes the oldest connections of who has most, and serves others @slow", async () => {
+  const onLinux = process.platform === "linux" ? it : it.skip;
+  onLinux("closes the oldest connections of who has most, and serves others (needs 127.0.0.2) @slow", async () => {
     const other = await open("127.0.0.2");
     const flood = [];
     for (let i = 0; i < 200; i++) flood.push(await open());

@@ -71,15 +71,17 @@ describe("directory lock", () => {
     }
   });
 
-  it("takes directories whose path is longer than a socket's may be", async function () {
-    if (process.platform !== "linux") {
-      console.log("      skipped: only Linux has /proc/self/fd to shorten the path");
-      this.skip();
-    }
-    const deep = at("d".repeat(120));
-    mkdirSync(deep);
-    const lock = await lockDirectory(deep);
-    await assert.rejects(lockDirectory(deep), { code: "LOCKED" });
-    await lock.release();
-  });
+  const actual = process.platform;
+  afterEach(() => void Object.defineProperty(process, "platform", { value: actual }));
+  for (const platform of new Set([actual, "darwin"])) {
+    it(`takes directories whose path is longer than a socket's may be, on ${platform}`, async () => {
+      Object.defineProperty(process, "platform", { value: platform });
+      const deep = at("d".repeat(120));
+      mkdirSync(deep);
+      const lock = await lockDirectory(deep);
+      await assert.rejects(lockDirectory(deep), { code: "LOCKED" });
+      await lock.release();
+      assert.deepEqual(readdirSync(deep), []);
+    });
+  }
 });

@@ -4,16 +4,15 @@
  * across containers that share a volume.
  */
 import { randomBytes } from "node:crypto";
-import { open, readdir, rm, stat } from "node:fs/promises";
+import { open, readdir, rm, stat, symlink } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
+import { resolve as resolvePath } from "node:path";
 import { RheaError } from "../errors.js";
 import { fileAdvice } from "../write-error.js";
 
 /** Holders find each other by these names, so changing them would let two releases use one directory at once. */
 const PREFIX = "lock.";
 const SUFFIX = ".sock";
-/** Longest path of a Unix socket, in bytes: 107 on Linux, 103 on macOS. */
-const MAX_PATH_BYTES = 103;
 /** Two processes that start together both back off, and retry after a random delay. */
 const ATTEMPTS = 4;
 const RETRY_MS = 50;
@@ -49,14 +48,12 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
  */
 async function tryLock(directory: string): Promise<DirectoryLock | undefined> {
   const name = `${PREFIX}${randomBytes(8).toString("hex")}${SUFFIX}`;
-  // Socket paths are limited in length, so address the directory through its file descriptor.
-  const handle = process.platform === "linux" ? await open(directory, "r") : undefined;
-  const at = (file: string): string => `${handle === undefined ? directory : `/proc/self/fd/${handle.fd}`}/${file}`;
+  const alias = await shortPathTo(directory);
+  const at = (file: string): string => `${alias.path}/${file}`;
   const server = createServer((socket) => socket.destroy());
   const release = async (): Promise<void> => {
     if (server.listening) await new Promise((resolve) => server.close(resolve));
     await rm(`${directory}/${name}`, { force: true });
-    await handle?.close();
   };
   try {
     await listen(server, at(name), directory);
@@ -72,15 +69,23 @@ async function tryLock(directory: string): Promise<DirectoryLock | undefined> {
   } catch (error) {
     await release();
     throw error;
+  } finally {
+    await alias.close();
   }
 }
 
-async function listen(server: Server, path: string, directory: string): Promise<void> {
-  if (Buffer.byteLength(path) > MAX_PATH_BYTES) {
-    // 17: the slash and the name's 16 hex digits.
-    const limit = `a path of ${MAX_PATH_BYTES - PREFIX.length - SUFFIX.length - 17} bytes at most can be locked here`;
-    throw new RheaError("INVALID_CONFIG", `${directory} is too long: ${limit}`);
+/** The path of a Unix socket has at most 107 bytes on Linux, and 103 on macOS. */
+async function shortPathTo(directory: string): Promise<{ readonly path: string; close(): Promise<void> }> {
+  if (process.platform === "linux") {
+    const handle = await open(directory, "r");
+    return { path: `/proc/self/fd/${handle.fd}`, close: () => handle.close() };
   }
+  const path = `/tmp/rhea-${randomBytes(8).toString("hex")}`;
+  await symlink(resolvePath(directory), path);
+  return { path, close: () => rm(path) };
+}
+
+async function listen(server: Server, path: string, directory: string): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) => {
       const advice = fileAdvice(cause, "it must be on a file system that has Unix sockets");

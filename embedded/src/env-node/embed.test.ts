@@ -50,8 +50,9 @@ describe("embed", function () {
   });
   const at = folderPerTest();
 
+  /** Only Linux lists them. */
   const openFiles = () =>
-    readdirSync("/proc/self/fd")
+    (process.platform === "linux" ? readdirSync("/proc/self/fd") : [])
       .filter((fd) => statSync(`/proc/self/fd/${fd}`, { throwIfNoEntry: false }) !== undefined)
       .map((fd) => readlinkSync(`/proc/self/fd/${fd}`))
       .filter((path) => path.startsWith(at()));

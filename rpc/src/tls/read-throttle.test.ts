@@ -53,7 +53,8 @@ describe("the TLS read throttle", () => {
     assert.deepEqual(received.map(String).sort(), sent.map(String));
   });
 
-  it("reads a newcomer before most connections of an address that floods the port", async () => {
+  const onLinux = process.platform === "linux" ? it : it.skip;
+  onLinux("reads a newcomer before most connections of an address that floods the port (needs 127.0.0.2)", async () => {
     const work = useFakeClock();
     const order: string[] = [];
     const sockets: Socket[] = [];

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
-import { describeProcess, findProcess } from "./process-identity.js";
+import { describeProcess, findProcess, startTokenOf } from "./process-identity.js";
 
 const hasPs = spawnSync("ps").error === undefined;
 
@@ -32,4 +32,16 @@ describe("a process with spaces in its paths", () => {
       }
     });
   }
+
+  (hasPs ? it : it.skip)("has the same start time in every time zone (needs ps)", () => {
+    Object.defineProperty(process, "platform", { value: "darwin" });
+    const { env } = process;
+    const tokens = ["CET-1", "EST5"].map((TZ) => {
+      process.env = { ...env, TZ };
+      return startTokenOf(process.pid);
+    });
+    process.env = env;
+    assert.match(tokens[0] ?? "", /\d\d:\d\d:\d\d/);
+    assert.equal(tokens[0], tokens[1]);
+  });
 });

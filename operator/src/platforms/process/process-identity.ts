@@ -140,6 +140,9 @@ function psCommands(): readonly RunningCommand[] {
   }));
 }
 
+/** A start time must read the same in every time zone and language. Paths still need the user's character set. */
 function ps(...args: readonly string[]): string {
-  return execFileSync("ps", args, { encoding: "utf8", maxBuffer: Infinity });
+  const { LC_ALL, LC_CTYPE = LC_ALL, ...others } = process.env;
+  const env = { ...others, LC_CTYPE, LC_TIME: "C", TZ: "UTC0" };
+  return execFileSync("ps", args, { encoding: "utf8", maxBuffer: Infinity, env });
 }

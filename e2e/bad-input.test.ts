@@ -49,7 +49,7 @@ describe("npm start with wrong input", () => {
       /:5:23: spec\.stores\.replicas is "three": wanted a whole number from 1/,
     ],
     ["an empty file", "", /:1:1: the file has no YAML document/],
-    ["bytes that are no text", Buffer.from([0xff, 0xd8, 0x00, 0x80]), /:1:1: the file is not UTF-8 text/],
+    ["bytes that are no text", Buffer.from([0xff, 0xd8, 0x00, 0x80]), /: the file is not UTF-8 text/],
     ["no file", undefined, /cannot be read: ENOENT/],
   ];
   for (const [name, content, message] of files) {
@@ -143,7 +143,7 @@ describe("the processes with wrong settings", () => {
     it(`${name} lists its flags for --help`, async () => {
       const { code, out } = await run(program, ["--help"]);
       assert.equal(code, 0);
-      assert.match(out, /^ {2}--status-address \(default .*\n {6}\w/m);
+      assert.match(out, /^ {2}--status-address <value> +\w.*\(default /m);
     });
 
     it(`${name} refuses an address that is none, and a directory that cannot be made`, async () => {

@@ -2,10 +2,10 @@
  * Configuration of a process: one name per key in YAML (`raft: {tickMs: 100}`), flag (`--raft.tick-ms 100`) and
  * environment (`RHEA_RAFT_TICK_MS`). Flags win over the environment, that over the file, that over the default.
  */
+import { flagName, parseFlags } from "./config-flags.js";
 import { checkValue, parseText, type ConfigKey, type ConfigValue } from "./config-key.js";
 import { RheaError } from "./errors.js";
 import { fileError } from "./input/file-error.js";
-import { invisibleHint } from "./input/invisible.js";
 import { parseYaml, type YamlDocument } from "./input/yaml.js";
 
 /** All keys of a process by dotted name. */
@@ -29,7 +29,9 @@ export type ConfigOf<S extends ConfigSchema> = {
 /** Where values come from. */
 export interface ConfigSources {
   readonly file?: { readonly name: string; readonly text: string | Uint8Array };
-  /** Arguments after the program's name, without `--config FILE`. */
+  /** Reads the file that `--config` names, which takes the place of `file`. */
+  readonly readFile?: (name: string) => Uint8Array;
+  /** Arguments after the program's name. */
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Applied to the values of keys that are paths. Default: they stay as given. */
@@ -37,11 +39,6 @@ export interface ConfigSources {
 }
 
 type ExpandPath = (path: string) => string;
-
-/** `raft.tickMs` -> `--raft.tick-ms`. */
-export function flagName(key: string): string {
-  return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
-}
 
 /** `raft.tickMs` -> `RHEA_RAFT_TICK_MS`. */
 export function envName(key: string): string {
@@ -62,26 +59,11 @@ function withPathsExpanded(
   return typeof value === "string" ? expand(value) : value;
 }
 
-/** The text of `--help`. */
-export function describeFlags(schema: ConfigSchema): string {
-  const flags = Object.entries(schema).map(([name, key]) => {
-    const preset = key.default === undefined ? "" : ` (default ${JSON.stringify(key.default)})`;
-    return `  ${flagName(name)}${key.required === true ? " (required)" : preset}\n      ${key.doc}\n`;
-  });
-  const rule = "Each flag can also be set in the environment or the file: --data-dir as RHEA_DATA_DIR or dataDir.";
-  const units =
-    "Times in ms also take a duration (1h30m), and numbers of bytes a size (1.5Gi). Paths may start with ~/.";
-  return `${rule}\n${units}\n\n  --config\n      YAML file; the environment and flags override it\n${flags.join("")}`;
-}
-
-function readText(schema: ConfigSchema, name: string, text: string, from: string): ConfigValue {
-  const key = schema[name];
-  if (key === undefined) throw new RheaError("INTERNAL", `no configuration key ${name}`);
-  return checkValue(name, key, parseText(key, text), (expected) => {
-    // The problem with a size or duration may already name the invisible character.
-    const hint = expected.includes("U+") ? "" : invisibleHint(text);
-    return refuse(`${from}: "${text}" is not ${expected} (${key.doc})${hint}`);
-  });
+function readText(name: string, key: ConfigKey, text: string | undefined, from: string): ConfigValue | undefined {
+  if (text === undefined) return undefined;
+  return checkValue(name, key, parseText(key, text), (expected) =>
+    refuse(`${from}: "${text}" is not ${expected} (${key.doc})`),
+  );
 }
 
 /** Values of the YAML file by dotted key. Several documents are combined; no key may be set twice. */
@@ -112,43 +94,24 @@ function readFile(schema: ConfigSchema, file: NonNullable<ConfigSources["file"]>
   return found;
 }
 
-/** Values of the flags by dotted key: `--a.b-c value`, `--a.b-c=value`, and `--flag` alone for a boolean. */
-function readFlags(schema: ConfigSchema, argv: readonly string[]): Map<string, ConfigValue> {
-  const byFlag = new Map(Object.keys(schema).map((name) => [flagName(name), name]));
-  const found = new Map<string, ConfigValue>();
-  for (let i = 0; i < argv.length; i++) {
-    const argument = argv[i] ?? "";
-    const [flag = "", inline] = argument.split(/=(.*)/s, 2);
-    const name = byFlag.get(flag);
-    if (name === undefined)
-      refuse(
-        `unknown argument "${argument}"${invisibleHint(argument)}; known: --config, ${[...byFlag.keys()].join(", ")}`,
-      );
-    const next = argv[i + 1];
-    if (inline !== undefined) found.set(name, readText(schema, name, inline, flag));
-    else if (schema[name]?.type === "boolean" && next !== "true" && next !== "false") found.set(name, true);
-    else if (next === undefined) refuse(`${flag} needs a value`);
-    else {
-      found.set(name, readText(schema, name, next, flag));
-      i++;
-    }
-  }
-  return found;
-}
-
 /**
  * Loads a process's configuration. Throws INVALID_CONFIG naming file, line and column (or the flag or variable), what
  * is wrong and what is allowed.
  */
 export function loadConfig<S extends ConfigSchema>(schema: S, sources: ConfigSources): ConfigOf<S> {
-  const file = sources.file === undefined ? new Map<string, ConfigValue>() : readFile(schema, sources.file);
-  const flags = readFlags(schema, sources.argv);
+  const flags = parseFlags(schema, sources.argv);
+  const named = flags.get("config");
+  if (named === "") refuse("--config needs a file name");
+  const given =
+    named === undefined
+      ? sources.file
+      : { name: named, text: sources.readFile?.(named) ?? refuse("--config is not supported") };
+  const file = given === undefined ? new Map<string, ConfigValue>() : readFile(schema, given);
   const result: Record<string, ConfigValue | undefined> = {};
   for (const [name, key] of Object.entries(schema)) {
     const variable = envName(name);
-    const text = sources.env[variable];
-    const fromEnv = text === undefined ? undefined : readText(schema, name, text, variable);
-    const value = flags.get(name) ?? fromEnv ?? file.get(name) ?? key.default;
+    const fromEnv = readText(name, key, sources.env[variable], variable);
+    const value = readText(name, key, flags.get(name), flagName(name)) ?? fromEnv ?? file.get(name) ?? key.default;
     if (value === undefined && key.required === true) {
       refuse(`"${name}" is missing: set it in the file, with ${flagName(name)} or with ${variable} (${key.doc})`);
     }

@@ -1,7 +1,7 @@
 /** Parses the location of a backup repository. A mistyped URL must not become a local directory. */
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { RheaError, invisibleHint } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
 
 export interface S3Location {
@@ -13,10 +13,7 @@ export interface S3Location {
 
 function invalidLocation(text: string, problem: string): RheaError {
   const redacted = text.replace(/\/\/.*@/s, "//***@").replace(/\?.*/s, "?***");
-  return new RheaError(
-    "INVALID_ARGUMENT",
-    `backup location ${JSON.stringify(redacted)}: ${problem}${invisibleHint(redacted)}`,
-  );
+  return new RheaError("INVALID_ARGUMENT", `backup location ${JSON.stringify(redacted)}: ${problem}`);
 }
 
 function parseS3(text: string): S3Location {

@@ -1,5 +1,5 @@
 /** Reads the times that people paste from other programs. `Date.parse` would guess zones, and accept February 30. */
-import { RheaError, invisibleHint, parseDuration } from "@rhea/common";
+import { RheaError, parseDuration } from "@rhea/common";
 
 const MONTHS = "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC".split(" ");
 const WEEKDAYS = "SUN MON TUE WED THU FRI SAT".split(" ");
@@ -74,8 +74,7 @@ export function parseTime(text: string, nowMs: number, flag = "--at"): number {
     /^(?:@|(?=1))(\d{10})(?:\.(\d+))?$/.exec(spaced) ?? /^(1\d{9})(\d{3})$/.exec(spaced) ?? [];
   if (seconds !== undefined) return Number(seconds + milliseconds(fraction));
   const fields = LAYOUTS.map((layout) => layout.exec(spaced.toUpperCase())).find((match) => match !== null)?.groups;
-  if (fields === undefined)
-    throw refuse(`expected a time such as 2026-03-01T14:30:00Z or "10m ago"${invisibleHint(text)}`);
+  if (fields === undefined) throw refuse(`expected a time such as 2026-03-01T14:30:00Z or "10m ago"`);
   return instantOf(fields, refuse);
 }
 

@@ -3,7 +3,7 @@
  * argument parsing.
  */
 import { createInterface } from "node:readline";
-import { RheaError, invisibleHint } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import type { CliEnvironment, Target } from "../environment.js";
 import { renderDocument, renderTable, write, type OutputFormat } from "../output.js";
@@ -102,7 +102,7 @@ export function wholeNumber(text: string, what: string, min = 1): number {
   if (Number.isSafeInteger(value) && value >= min && text.trim() !== "") return value;
   throw new RheaError(
     "INVALID_ARGUMENT",
-    `${what}: ${JSON.stringify(text)} given, expected a whole number of at least ${min}${invisibleHint(text)}`,
+    `${what}: ${JSON.stringify(text)} given, expected a whole number of at least ${min}`,
   );
 }
 
@@ -128,5 +128,5 @@ export function decodeBase64(text: string, what: string): Buffer {
   const bytes = Buffer.from(text, "base64");
   const canonical = bytes.toString("base64");
   if (canonical === text || canonical.replace(/=+$/, "") === text.replace(/=+$/, "")) return bytes;
-  throw new RheaError("INVALID_ARGUMENT", `${what} is not base64${invisibleHint(text)}`);
+  throw new RheaError("INVALID_ARGUMENT", `${what} is not base64`);
 }

@@ -2,7 +2,7 @@
 import { open, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
-import { RheaError, invisibleHint } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { bulkTimeoutMs, optionalNumber, printText, type CommandContext } from "../commands/context.js";
 import type { BytesOptions } from "../commands/data.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
@@ -169,7 +169,7 @@ async function openFile(cwd: string, file: string): Promise<Input> {
     if (stats.isDirectory()) throw new RheaError("INVALID_ARGUMENT", "it is a directory");
     return { stream: (await open(path)).createReadStream(), totalBytes: stats.isFile() ? stats.size : undefined };
   } catch (cause) {
-    const reason = RheaError.from(cause).message + invisibleHint(file);
+    const reason = RheaError.from(cause).message;
     throw new RheaError("INVALID_ARGUMENT", `import: ${file} cannot be read: ${reason}`, { cause });
   }
 }

@@ -1,8 +1,7 @@
 /** Parses and checks one line of an import. */
-import { RheaError, invisibleHint } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 import { decodeBase64 } from "../commands/context.js";
-import { fieldNames } from "./field-names.js";
 
 export type ImportRecord =
   | { readonly kind: "key"; readonly key: Buffer; readonly value: Buffer; readonly ttlMs: number | undefined }
@@ -44,10 +43,7 @@ export function parseRecord(line: string, isBase64: boolean): { record: ImportRe
   if (isSequence && (has("key") || has("value")))
     throw invalid('it mixes "key" or "value" with "sequence" or "next": use one line for each');
   const known = KNOWN_FIELDS[isSequence ? "sequence" : "key"];
-  const names = fieldNames(line);
-  const repeated = known.find((name) => names.indexOf(name) !== names.lastIndexOf(name));
-  if (repeated !== undefined) throw invalid(`"${repeated}" appears twice`);
-  const ignored = names.filter((name) => !known.includes(name));
+  const ignored = Object.keys(fields).filter((name) => !known.includes(name));
   return { record: isSequence ? sequenceRecord(fields, isBase64) : keyRecord(fields, ignored, isBase64), ignored };
 }
 
@@ -73,7 +69,7 @@ function syntaxHint(line: string): string {
   if (text === "{" || text.startsWith("[")) return `: ${ONE_PER_LINE}`;
   if (/^(#|\/\/)/.test(text)) return ": comments are not allowed";
   if (/(\},|,\s*\})$/.test(text)) return ": remove the trailing comma";
-  return invisibleHint(line);
+  return "";
 }
 
 function sequenceRecord(fields: Fields, isBase64: boolean): ImportRecord {
@@ -128,7 +124,7 @@ function decodeField(fields: Fields, name: string, isBase64: boolean): Buffer {
 function wrongType(fields: Fields, name: string, expected: string): RheaError {
   if (fields[name] !== undefined) return invalid(`"${name}" is ${typeName(fields[name])}, expected ${expected}`);
   const present = Object.keys(fields).slice(0, 10).map(quoteName).join(", ") || "no fields";
-  return invalid(`"${name}" is missing: the line has ${present}${invisibleHint(present)}`);
+  return invalid(`"${name}" is missing: the line has ${present}`);
 }
 
 function typeName(value: unknown): string {

@@ -3,7 +3,9 @@
  * names.
  */
 import { isIPv6 } from "node:net";
-import { describeFlags, loadConfig, type ConfigOf, type ConfigSchema } from "../config.js";
+import { basename } from "node:path";
+import { describeFlags } from "../config-flags.js";
+import { loadConfig, type ConfigOf, type ConfigSchema } from "../config.js";
 import { RheaError } from "../errors.js";
 import { withDualStack } from "./dual-stack.js";
 import type { MainContext } from "./run-main.js";
@@ -15,20 +17,15 @@ const GRPC_ADDRESS_KEYS = ["address", "raftAddress", "advertiseAddress", "advert
 /** With `--help` it prints the flags and resolves with undefined. Throws INVALID_CONFIG. */
 export async function readProcessConfig<S extends ConfigSchema>(
   schema: S,
-  { argv: given, env }: MainContext,
+  { argv, env }: MainContext,
 ): Promise<ConfigOf<S> | undefined> {
-  if (given.includes("--help")) {
-    await new Promise((resolve) => process.stdout.write(describeFlags(schema), resolve));
+  if (argv.includes("--help")) {
+    await new Promise((resolve) =>
+      process.stdout.write(describeFlags(basename(process.argv[1] ?? "", ".js"), schema), resolve),
+    );
     return undefined;
   }
-  const argv = [...given];
-  const at = argv.findIndex((argument) => argument === "--config" || argument.startsWith("--config="));
-  if (at === -1) return resolveAddresses(loadConfig(schema, { argv, env, expandPath: expandHome }));
-  const [flag = "", name = flag.slice("--config=".length)] = argv.splice(at, argv[at] === "--config" ? 2 : 1);
-  if (name === "") throw new RheaError("INVALID_CONFIG", "--config needs a file name");
-  return resolveAddresses(
-    loadConfig(schema, { file: { name, text: readUserFile(name) }, argv, env, expandPath: expandHome }),
-  );
+  return resolveAddresses(loadConfig(schema, { argv, env, readFile: readUserFile, expandPath: expandHome }));
 }
 
 function resolveAddresses<C extends Readonly<Record<string, unknown>>>(config: C): Promise<C> {

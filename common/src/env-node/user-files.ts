@@ -3,7 +3,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve, sep } from "node:path";
 import { RheaError } from "../errors.js";
-import { invisibleHint } from "../input/invisible.js";
 import { decodeText } from "../input/text.js";
 
 /**
@@ -20,7 +19,7 @@ export function readUserFile(path: string): Buffer {
   try {
     return readFileSync(expandHome(path));
   } catch (cause) {
-    const message = `${path} cannot be read: ${RheaError.from(cause).message}${invisibleHint(path)}`;
+    const message = `${path} cannot be read: ${RheaError.from(cause).message}`;
     throw new RheaError("INVALID_CONFIG", message, { cause });
   }
 }

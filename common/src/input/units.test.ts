@@ -21,7 +21,7 @@ describe("parseSize", () => {
     "2Gb": /"Gb" is not/,
     "1,5Gi": /comma/,
     "-1Mi": /negative/,
-    "2\u00a0Gi": /no-break space \(U\+00A0\)/,
+    "2\u00a0Gi": /^expected/,
     "8Pi": /too large/,
     "": /expected a size/,
   };

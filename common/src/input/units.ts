@@ -1,5 +1,4 @@
 /** Sizes such as `1.5Gi` and durations such as `1h30m`. */
-import { findInvisible } from "./invisible.js";
 
 /**
  * A safe, non-negative integer, or why the text is none. `problem` is a clause for a message that names the setting and
@@ -75,8 +74,6 @@ function safeInteger(value: bigint): ParsedAmount {
 }
 
 function malformed(text: string, expected: string): ParsedAmount {
-  const invisible = findInvisible(text);
-  if (invisible !== undefined) return { problem: `it contains ${invisible.name}` };
   if (/^-\d/.test(text)) return { problem: "it is negative" };
   if (/\d,\d/.test(text)) return { problem: "it contains a comma: use a decimal point and no thousands separator" };
   return { problem: `expected ${expected}` };

@@ -6,8 +6,12 @@ import type * as Yaml from "yaml";
 import { loadYaml } from "../../lazy/yaml.cjs";
 import { RheaError } from "../errors.js";
 import { fileError, positionAt, type FileIssue } from "./file-error.js";
-import { findInvisible } from "./invisible.js";
-import { decodeLeniently, requireDecoded } from "./text.js";
+import { decodeText } from "./text.js";
+
+/** Looks like a space, or like nothing, and arrives with text that is pasted from a web page. */
+const INVISIBLE = /(?![ \t\n])[\p{Z}\p{Cc}\p{Cf}]/u;
+/** Where a space would be syntax, YAML makes such a character part of an unquoted key or value. */
+const MISTAKEN_FOR_SPACE = new RegExp(`(?:^|[-: ])${INVISIBLE.source}|${INVISIBLE.source}(?:$|[ #])`, "u");
 
 /** Something wrong in a document, at the keys and list indexes that lead to it. */
 export interface YamlIssue {
@@ -43,7 +47,7 @@ function yaml(): ReturnType<typeof loadYaml> {
  * Parses the documents of a YAML 1.2 or JSON file, and leaves out the empty ones. Lines may end in LF, CRLF or CR.
  *
  * @param file the name for messages
- * @param content text, or bytes in an encoding that `decodeText` accepts. Comments may hold any bytes.
+ * @param content text, or bytes in an encoding that `decodeText` accepts.
  * @param rules `uniqueKeys: false` allows repeated keys, of which the last wins
  * @throws RheaError INVALID_CONFIG with file, line and column
  */
@@ -52,8 +56,7 @@ export function parseYaml(
   content: string | Uint8Array,
   rules: { readonly uniqueKeys?: boolean } = {},
 ): YamlDocument[] {
-  const text = (typeof content === "string" ? content : decodeLeniently(content, file)).replace(/\r\n?/g, "\n");
-  checkCharacters(file, text);
+  const text = (typeof content === "string" ? content : decodeText(content, file)).replace(/\r\n?/g, "\n");
   const options = {
     prettyErrors: false,
     schema: "core",
@@ -66,6 +69,7 @@ export function parseYaml(
   // Syntax errors after the first are mostly its consequences.
   const [error] = "empty" in documents ? documents.errors : documents.flatMap(({ errors }) => errors);
   const refuse = (offset: number, message: string): RheaError => fileError(file, [issueAt(text, offset, message)]);
+  for (const document of documents) requireOrdinarySpaces(document, refuse);
   if (error !== undefined) throw refuse(error.pos[0], error.message);
   return documents
     .map((document): YamlDocument => ({
@@ -76,61 +80,27 @@ export function parseYaml(
     .filter(({ value }) => value !== null);
 }
 
-/**
- * Refuses undecodable bytes outside comments, and invisible characters that look like syntax but would become part of a
- * key or value.
- */
-function checkCharacters(file: string, text: string): void {
-  for (const { type, source, offset } of tokensOf(text)) {
-    if (type !== "comment") requireDecoded(text, file, offset, offset + source.length);
-    if (type !== "plain") continue;
-    for (const match of source.matchAll(/[^ -~\n]/gu)) {
-      const invisible = findInvisible(match[0]);
-      if (invisible === undefined || !isSyntaxPosition(text, offset, source, match)) continue;
-      const message = `found ${invisible.name}: delete it or type an ordinary space; if it belongs to a value, quote the value`;
-      throw fileError(file, [{ ...positionAt(text, offset + match.index), message }]);
-    }
-  }
-}
-
-/**
- * Whether a space would be syntax at `match` in the unquoted `scalar`: at its ends, in indentation, after `-` or
- * `key:`, or before `#`.
- */
-function isSyntaxPosition(text: string, offset: number, scalar: string, match: RegExpExecArray): boolean {
-  const at = offset + match.index;
-  const lineBefore = text.slice(text.lastIndexOf("\n", at) + 1, at);
-  const after = scalar.slice(match.index + match[0].length);
-  return match.index === 0 || /^[ -]*([\w./][\w./-]*:)?$/.test(lineBefore) || /^(#| *(\n|$))/.test(after);
-}
-
-/**
- * The lexer's tokens with their offsets. Unquoted text has the type "plain", and the body of a `|` or `>` scalar
- * "block".
- */
-function* tokensOf(text: string): Generator<{ type: string | null; source: string; offset: number }> {
-  const { CST, Lexer } = yaml();
-  let offset = 0;
-  let isScalar = false;
-  let style = "plain";
-  for (const source of new Lexer().lex(text)) {
-    const type: string | null = isScalar ? style : CST.tokenType(source);
-    if (isScalar) style = "plain";
-    if (type === "block-scalar-header") style = "block";
-    isScalar = type === "scalar";
-    // These three are markers that the lexer inserts; they are not in the text.
-    if (isScalar || type === "doc-mode" || type === "flow-error-end") continue;
-    yield { type, source, offset };
-    offset += source.length;
-  }
-}
-
 /** Also names an invisible character on the line, since it is the likely cause. */
 function issueAt(text: string, offset: number, message: string): FileIssue {
   const position = positionAt(text, offset);
-  const invisible = findInvisible(text.split("\n")[position.line - 1] ?? "");
-  const hint = invisible === undefined ? "" : `; column ${invisible.index + 1} has ${invisible.name}`;
-  return { ...position, message: message + hint };
+  const line = text.split("\n")[position.line - 1] ?? "";
+  const isCause = INVISIBLE.test(line) && !message.includes(nameInvisible(line));
+  return { ...position, message: isCause ? `${message}; the line has ${nameInvisible(line)}` : message };
+}
+
+function nameInvisible(text: string): string {
+  const code = INVISIBLE.exec(text)?.[0].codePointAt(0) ?? 0;
+  return `the invisible character U+${code.toString(16).toUpperCase().padStart(4, "0")}`;
+}
+
+function requireOrdinarySpaces(document: Yaml.Document, refuse: (offset: number, message: string) => RheaError): void {
+  yaml().visit(document, {
+    Scalar: (_key, { range, type, source = "" }) => {
+      const found = type === "PLAIN" ? MISTAKEN_FOR_SPACE.exec(source)?.[0] : undefined;
+      if (found === undefined) return;
+      throw refuse(range?.[0] ?? 0, `this text has ${nameInvisible(found)}: type an ordinary space, or add quotes`);
+    },
+  });
 }
 
 function valueOf(document: Yaml.Document.Parsed, refuse: (offset: number, message: string) => RheaError): unknown {

@@ -1,7 +1,7 @@
 /** Puts a PD member together from Node's environment. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type ConfigOf, type Logger, RheaError, VERSION, decodeLeniently } from "@rhea/common";
+import { type ConfigOf, type Logger, RheaError, VERSION, decodePem } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeRng, nodeScheduler, type ProcessAuditLog } from "@rhea/common/env-node";
 import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
 import { FEATURE_LEVEL } from "@rhea/proto";
@@ -55,10 +55,7 @@ export async function startPd(
     onLogLevel,
     checkAuthorities: (pem, ofGuests) => {
       const caFile = config["tls.caFile"];
-      checkGuestAuthorities(pem, [
-        caFile === undefined ? "" : decodeLeniently(readFileSync(caFile), caFile),
-        ...ofGuests,
-      ]);
+      checkGuestAuthorities(pem, [caFile === undefined ? "" : decodePem(readFileSync(caFile)), ...ofGuests]);
     },
   }).catch((error: unknown) => {
     throw error instanceof RheaError ? lostIfDamaged(error, config.dataDir) : error;

@@ -10,7 +10,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import {
   RheaError,
   callerOf,
-  decodeLeniently,
+  decodePem,
   silentLogger,
   type Caller,
   type CertificateExpiry,
@@ -176,7 +176,7 @@ export class TlsSource {
   #readNow(): { seen: string; texts: Texts } {
     const read = (file: string): { stat: Stats; text: string } => {
       try {
-        return { stat: statSync(file), text: decodeLeniently(readFileSync(file), file) };
+        return { stat: statSync(file), text: decodePem(readFileSync(file)) };
       } catch (cause) {
         throw refuse(file, RheaError.from(cause).message, cause);
       }
@@ -204,7 +204,7 @@ export class TlsSource {
       const before = signature(await Promise.all(paths.map((path) => stat(path))));
       if (before === this.#seen) return;
       const [ca = "", cert = "", key = ""] = await Promise.all(
-        paths.map(async (path) => decodeLeniently(await readFile(path), path)),
+        paths.map(async (path) => decodePem(await readFile(path))),
       );
       // The files changed while being read, and may be inconsistent. The next poll retries.
       if (signature(await Promise.all(paths.map((path) => stat(path)))) !== before) return;

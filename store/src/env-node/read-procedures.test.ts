@@ -14,15 +14,12 @@ describe("readProcedures", () => {
     return readProcedures([at("a.mjs")])[0]?.digest;
   }
 
-  it("keeps the digest of earlier releases with CRLF, a byte order mark or a Latin-1 comment", () => {
-    for (const bytes of [Buffer.from(MODULE), Buffer.from(`\ufeff${MODULE}`), Buffer.from(MODULE, "latin1")])
+  it("keeps the digest of earlier releases with CRLF or a byte order mark", () => {
+    for (const bytes of [Buffer.from(MODULE), Buffer.from(`\ufeff${MODULE}`)])
       assert.equal(digestOf(bytes), sha256(bytes.toString()));
   });
 
   it("reads UTF-16", () => assert.equal(digestOf(Buffer.from(`\ufeff${MODULE}`, "utf16le")), sha256(MODULE)));
 
-  it("refuses Latin-1 in code", () => {
-    for (const code of ['"café"', "café"])
-      assert.throws(() => digestOf(Buffer.from(MODULE.replace('"text"', code), "latin1")), /a\.mjs:3:\d+: .*not UTF-8/);
-  });
+  it("refuses Latin-1", () => assert.throws(() => digestOf(Buffer.from(MODULE, "latin1")), /a\.mjs: .*not UTF-8/));
 });

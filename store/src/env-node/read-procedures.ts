@@ -1,7 +1,7 @@
 /** Loads the modules that a configuration names. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { RheaError, decodeLeniently } from "@rhea/common";
+import { RheaError, decodeText } from "@rhea/common";
 import { readUserFile } from "@rhea/common/env-node";
 import type { Procedure } from "../base/api.js";
 import { compileProcedures } from "../procedures/compile.js";
@@ -15,7 +15,7 @@ export function readProcedures(paths: readonly string[]): Procedure[] {
 function readModule(file: string): string {
   const bytes = readUserFile(file);
   const mark = bytes.toString("utf8", 0, 3) === "\ufeff" ? "\ufeff" : "";
-  return mark + decodeLeniently(bytes, file);
+  return mark + decodeText(bytes, file);
 }
 
 function filesAt(path: string): string[] {

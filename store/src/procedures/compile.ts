@@ -7,7 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import type * as Acorn from "acorn";
-import { RheaError, requireDecoded } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { loadAcorn } from "../../lazy/acorn.cjs";
 import { nameProblem } from "@rhea/proto";
 import type { Procedure } from "../base/api.js";
@@ -81,7 +81,6 @@ function refuse(file: string, why: string, line?: number): never {
 
 function compile({ file, text: given }: Source): Procedure {
   const text = withoutComments(file, given);
-  requireDecoded(text, file);
   const program = parse(file, text);
   const code = `${emit({ file, text }, program)}\nreturn run;`;
   const { name, version, run } = exportsOf(program);
@@ -110,8 +109,7 @@ function parse(file: string, text: string, onComment: Acorn.Comment[] = []): Aco
   try {
     return acorn.parse(text, { ...LANGUAGE, onComment });
   } catch (cause) {
-    const { pos = 0, loc } = cause as { pos?: number; loc?: Acorn.Position };
-    if (!text.isWellFormed()) requireDecoded(text, file, pos, pos + 1);
+    const { loc } = cause as { loc?: Acorn.Position };
     refuse(file, RheaError.from(cause).message, loc?.line);
   }
 }

@@ -1,7 +1,7 @@
 /** Endpoints, the region and server-side encryption, from flags and the standard AWS variables. */
 import { isIP } from "node:net";
 import type { PutObjectRequest, ServerSideEncryption } from "@aws-sdk/client-s3";
-import { RheaError, invisibleHint } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -42,7 +42,7 @@ export function resolveRegion({ s3Region, env = {} }: S3Settings): string {
   if (/^[\w-]+$/.test(region)) return region;
   throw new RheaError(
     "INVALID_CONFIG",
-    `S3 region: ${JSON.stringify(region)} given, expected a name such as eu-west-1${invisibleHint(region)}`,
+    `S3 region: ${JSON.stringify(region)} given, expected a name such as eu-west-1`,
   );
 }
 
@@ -104,6 +104,6 @@ export function encryptionParameters({ s3Sse, s3SseKmsKeyId: keyId }: S3Settings
   if (/^[!-~]+$/.test(keyId)) return { ServerSideEncryption: algorithm ?? "aws:kms", SSEKMSKeyId: keyId };
   throw new RheaError(
     "INVALID_CONFIG",
-    `--s3-sse-kms-key-id: ${JSON.stringify(keyId)} given, expected a key's id, alias or ARN${invisibleHint(keyId)}`,
+    `--s3-sse-kms-key-id: ${JSON.stringify(keyId)} given, expected a key's id, alias or ARN`,
   );
 }

@@ -160,7 +160,7 @@ describe("cluster source that is no text", () => {
     writeFileSync(file, Buffer.from([0xff, 0xfe, 0x00]));
     const garbage = reader(undefined);
     assert.ok(garbage.kind === "refused");
-    assert.match(garbage.message, /cluster\.yaml:1:1: the file is not UTF-8 text/);
+    assert.match(garbage.message, /cluster\.yaml: the file is not UTF-8 text/);
     rmSync(file);
     assert.equal(reader(undefined).kind, "refused");
     assert.equal(reader(undefined).kind, "unchanged");

@@ -1,0 +1,43 @@
+/** The command line of a process, whose flags are the keys of its configuration. */
+import type { Command } from "commander";
+import { loadCommander } from "../lazy/commander.cjs";
+import type { ConfigKey } from "./config-key.js";
+import { RheaError } from "./errors.js";
+
+type Keys = Readonly<Record<string, ConfigKey>>;
+
+const RULES =
+  "Each flag can also be set in the environment or the file: --data-dir as RHEA_DATA_DIR or dataDir.\n" +
+  "Times in ms also take a duration (1h30m), and numbers of bytes a size (1.5Gi). Paths may start with ~/.";
+
+/** `raft.tickMs` -> `--raft.tick-ms`. */
+export function flagName(key: string): string {
+  return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}
+
+function commandOf(keys: Keys): Command {
+  const command = new (loadCommander().Command)()
+    .description(RULES)
+    .option("--config <file>", "YAML file; the environment and flags override it")
+    .helpOption(false)
+    .configureOutput({ writeErr: () => undefined })
+    .exitOverride(({ message }) => {
+      throw new RheaError("INVALID_CONFIG", `${message.replace(/^error: /, "").replace("\n", " ")}; see --help`);
+    });
+  for (const [name, key] of Object.entries(keys)) {
+    const preset = key.default === undefined ? "" : ` (default ${JSON.stringify(key.default)})`;
+    const value = key.type === "boolean" ? "[true|false]" : "<value>";
+    command.option(`${flagName(name)} ${value}`, key.doc + (key.required === true ? " (required)" : preset));
+  }
+  return command;
+}
+
+/** The text of `--help`. */
+export const describeFlags = (program: string, keys: Keys): string => commandOf(keys).name(program).helpInformation();
+
+/** The text of each flag by its dotted key, and of `--config` as `config`. Throws INVALID_CONFIG. */
+export function parseFlags(keys: Keys, argv: readonly string[]): Map<string, string> {
+  if (argv.length === 0) return new Map();
+  const values = commandOf(keys).parse(argv, { from: "user" }).opts<Record<string, string | true>>();
+  return new Map(Object.entries(values).map(([name, value]) => [name, String(value)]));
+}

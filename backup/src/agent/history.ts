@@ -71,10 +71,11 @@ export function requireNotBehind(cut: Cut, archived: Manifest): void {
 export function pastOf(
   cut: Cut,
   previous: Manifest | undefined,
-): Pick<Manifest, "restoredPoints" | "bootstrappedAtMs"> {
+): Pick<Manifest, "restoredPoints" | "isUnchecked" | "bootstrappedAtMs"> {
   const points = new Set([previous?.restoredPoints ?? [], restoredPointOf(cut) ?? []].flat());
   return {
     restoredPoints: points.size === 0 ? undefined : [...points].slice(-KEPT_RESTORED_POINTS),
+    isUnchecked: (cut.restoredFrom ?? "") === "" ? previous === undefined || previous.isUnchecked : undefined,
     bootstrappedAtMs: (cut.bootstrappedAtMs ?? 0) > 0 ? cut.bootstrappedAtMs : previous?.bootstrappedAtMs,
   };
 }

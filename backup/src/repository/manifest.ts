@@ -42,6 +42,8 @@ export interface ManifestBody<Block = StoredBlock> {
   readonly restoredFrom?: Origin | undefined;
   /** The ids of the last points that this cluster was restored from, in any location. Absent before release 0.5.0. */
   readonly restoredPoints?: readonly string[] | undefined;
+  /** Set if the cluster began empty, and nobody had checked for a former cluster's backups. */
+  readonly isUnchecked?: true | undefined;
   /** When the cluster began empty, in Unix time by PD's clock. It tells clusters with the same id apart. */
   readonly bootstrappedAtMs?: number | undefined;
   readonly highestRevision: number;
@@ -116,6 +118,7 @@ const checkShape = record({
   clusterName: optional(text()),
   restoredFrom: optional(record({ clusterId: count, timeMs: time })),
   restoredPoints: optional(list(text())),
+  isUnchecked: optional(is((value) => value === true)),
   bootstrappedAtMs: optional(count),
   highestRevision: count,
   metadata: optional(record({ timeMs: time, featureLevel: count, config: record({}), timestamp: text(/^\d+$/) })),

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { STARTED_EMPTY } from "@rhea/proto";
 import { archiveFixture } from "../testing/archive-fixture.js";
 import { listChains } from "./catalog.js";
 import type { Manifest } from "./manifest.js";
@@ -48,7 +49,7 @@ describe("choosing among clusters", () => {
   it("takes a promoted standby for the cluster that it replaced, not an older one of that name", async () => {
     const { cluster, point, newWriter, repository, chosen } = sharedRepository();
     const archive = (clusterId: number, clusterName: string) => {
-      Object.assign(cluster, { clusterId });
+      Object.assign(cluster, { clusterId, restoredFrom: STARTED_EMPTY });
       return point(newWriter({ clusterName }));
     };
     await archive(6, "east");

@@ -47,6 +47,7 @@ export interface ArchivedCluster extends ClusterPoints {
   readonly name: string | undefined;
   readonly origin: Origin | undefined;
   readonly restoredPoints: readonly string[] | undefined;
+  readonly isUnchecked: boolean;
   /**
    * When its newest data was archived. Partial points do not count: a cluster that is replaced for a lost quorum may
    * keep writing them.
@@ -64,8 +65,8 @@ export function identifyClusters(
     const end = (clusters.length > 1 ? await newestComplete(repository, cluster.chains) : undefined) ?? cluster.last;
     const point = end === manifest?.entry ? manifest : await firstReadable(repository, [end]);
     const endMs = point === undefined ? end.timeMs : earliestTimeOf(point);
-    const { clusterName: name, restoredFrom: origin, restoredPoints } = manifest ?? {};
-    return { ...cluster, endMs, name, origin, restoredPoints };
+    const { clusterName: name, restoredFrom: origin, restoredPoints, isUnchecked = false } = manifest ?? {};
+    return { ...cluster, endMs, name, origin, restoredPoints, isUnchecked };
   });
 }
 
@@ -104,7 +105,7 @@ function lineagesOf(clusters: readonly ArchivedCluster[]): ArchivedCluster[][] {
 /**
  * The most recent cluster with points for the requested time, or undefined if the choice is ambiguous. Several lineages
  * count as one deployment that was created again if they never archived concurrently, their names agree, and the last
- * cluster is named or was restored.
+ * cluster was restored, or is named and was started empty on purpose.
  */
 function currentCluster(
   clusters: readonly ArchivedCluster[],
@@ -118,6 +119,7 @@ function currentCluster(
     !own.includes(other) && own.some((each) => each.first.timeMs <= other.endMs && other.first.timeMs <= each.endMs);
   const isSameDeployment =
     (last.name ?? last.origin) !== undefined &&
+    !last.isUnchecked &&
     others.every(({ name }) => name === undefined || name === last.name) &&
     !lineages.flat().some(overlapsOwn);
   return isSameDeployment ? last : undefined;

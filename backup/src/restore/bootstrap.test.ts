@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
+import { STARTED_EMPTY } from "@rhea/proto";
 import fc from "fast-check";
 import { pointId } from "../repository/names.js";
 import { resolvePoint } from "../repository/resolve.js";
@@ -22,7 +23,7 @@ function setUp() {
     ...fixture,
     decide: (more: Partial<BootstrapRequest> = {}) =>
       decideBootstrap(dependencies, { mode: "if-exists", selector, ...more }),
-    archive: (clusterId: number, clusterName?: string, restoredFrom = "") => {
+    archive: (clusterId: number, clusterName?: string, restoredFrom = STARTED_EMPTY) => {
       Object.assign(cluster, { clusterId, restoredFrom });
       return point(newWriter({ clusterName }));
     },
@@ -50,7 +51,8 @@ describe("the start of a new cluster", () => {
           assert.equal(await decide({ supersedeClusterId }), step === "afresh" ? "empty" : "restore");
           const point = await resolvePoint(repository, { ...selector, atMs: step === "rollback" ? timeMs : undefined });
           assert.equal(point.clusterId, step === "rollback" ? 1 : last);
-          if (step !== "lost before its first point") await archive(++last, "demo", step === "afresh" ? "" : point.id);
+          if (step !== "lost before its first point")
+            await archive(++last, "demo", step === "afresh" ? STARTED_EMPTY : point.id);
         }
       }),
       { numRuns: 20 },
@@ -77,6 +79,17 @@ describe("the start of a new cluster", () => {
     assert.equal(await check({ id: pointId(earlier.entry) }), "restore");
     await archive(3, "demo", id);
     await assert.rejects(check({ id }, { supersedeClusterId: 2 }), /--supersede-cluster=3$/);
+  });
+
+  it("takes no cluster for the former one's successor that began empty without a check", async () => {
+    const { archive, repository } = setUp();
+    const id = pointId((await archive(1, "demo")).entry);
+    for (let point = 0; point < 2; point++) {
+      await archive(2, "demo", "");
+      await assert.rejects(resolvePoint(repository, selector), /choose one with --source-cluster/);
+    }
+    await archive(2, "demo", id);
+    assert.equal((await resolvePoint(repository, selector)).clusterId, 2);
   });
 
   it("refuses a point from which a cluster with the same id has continued", async () => {

@@ -84,7 +84,7 @@ async function refuseOutdatedSource(repository: Repository, request: BootstrapRe
       return origin?.clusterId === originalId && origin.timeMs > point.timeMs;
     });
     if (successor === undefined) return;
-    problem += `, and cluster ${successor.clusterId} was restored after point ${point.id} already`;
+    problem += `, and cluster ${successor.clusterId} has continued from point ${point.id} or a later one`;
   }
   const advice = `to go back to the older data, set --supersede-cluster=${newest.clusterId}`;
   throw new RheaError("ALREADY_EXISTS", `${problem}: ${advice}`);

@@ -13,6 +13,8 @@ const LOCKS_PER_CALL = 256;
  * its whole lease. A row from before feature level 13 does not tell that, and gets the time that it had left.
  */
 export function restartedLeaseMs(value: Buffer, remainingMs: number): number {
+  // A store of release 0.4.0 archives no release of a lock, and no region time once nothing expires.
+  if (remainingMs > LOCK_LIMITS.maxLeaseMs) return 0;
   return Math.max(decodeLock(value).leaseMs ?? 0, remainingMs);
 }
 
@@ -21,10 +23,10 @@ export async function restoreLocks(client: RheaClient, { request, source }: Coun
   const { prefix } = ROW_KINDS.locks;
   const heldLock = (earlier: MaterializedRow | undefined, later: MaterializedRow | undefined): HeldLock | undefined => {
     const row = later ?? earlier;
-    // A store of release 0.4.0 archives no release of a lock, and no region time once nothing expires.
-    if (row?.ttlMs === undefined || row.ttlMs > LOCK_LIMITS.maxLeaseMs) return undefined;
+    if (row === undefined) return undefined;
     const { acquirer, claim, context } = decodeLock(row.value);
-    const leaseMs = Math.max(LOCK_LIMITS.minLeaseMs, restartedLeaseMs(row.value, row.ttlMs));
+    const leaseMs = restartedLeaseMs(row.value, row.ttlMs ?? 0);
+    if (leaseMs < LOCK_LIMITS.minLeaseMs) return undefined;
     return { key: renamed(request.scope, row).key, acquirer, claim, context, leaseMs };
   };
   for await (const locks of mergeJoin(source.chosen.rows(prefix), source.newest.rows(prefix), heldLock))

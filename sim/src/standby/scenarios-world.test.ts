@@ -585,8 +585,9 @@ describe("a simulated standby", function () {
     const dependencies = { repository, nowMs: () => clock.wallMs(), sleep: () => sleep(scheduler, 1_000), notify() {} };
     const bootstrap = decideBootstrap(dependencies, { mode: "if-exists", selector: { clusterName: "a" } });
     await assert.rejects(run(b, bootstrap), /a primary and its standby/);
-    const pinned = decideBootstrap(dependencies, { mode: "if-exists", selector: { clusterName: "a", clusterId: 1 } });
-    await assert.rejects(run(b, pinned), /cluster 2 still archives/);
+    const pinned = { mode: "if-exists", selector: { clusterName: "a", clusterId: 1 } } as const;
+    await assert.rejects(run(b, decideBootstrap(dependencies, pinned)), /--supersede-cluster=2/);
+    await assert.rejects(run(b, decideBootstrap(dependencies, { ...pinned, supersedeClusterId: 2 })), /still archives/);
     const valueAt = async (atMs: number) => (await readPoint(repository, { atMs })).contents.get("k01");
     assert.deepEqual([await valueAt(beforeMs), await valueAt(afterMs)], ["first", "second"]);
   });

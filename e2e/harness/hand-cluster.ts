@@ -187,7 +187,7 @@ export class HandCluster {
     ];
     const command = member.startsWith("store")
       ? [this.storeProgram, ...common, "--pd", pds.join(","), ...this.storeFlags]
-      : [this.pdProgram, ...common, ...(member === "pd-0" ? [] : ["--join", pds.join(",")])];
+      : [this.pdProgram, ...common, ...(member === "pd-0" ? ["--initial-state", "new"] : ["--join", pds.join(",")])];
     const [first = "", ...rest] = [...this.nodeFlags, ...command];
     return launch(first, rest);
   }

@@ -152,7 +152,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...timestamps.calls,
     ...singleKey,
     ...createMultiKeyCalls(ctx),
-    ...createScanCalls(ctx),
+    ...createScanCalls(ctx, env),
     ...createScanPageCalls(ctx),
     ...createSnapshotCalls(ctx),
     ...createSequenceCalls(ctx),

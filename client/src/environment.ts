@@ -11,6 +11,8 @@ export interface ClientEnvironment {
   readonly storeCache?: StoreCache | undefined;
   /** Receives background failures for which the program has set no callback. `connect` emits a process warning. */
   readonly warn?: ((error: RheaError) => void) | undefined;
+  /** Calls `release` after the garbage collector has freed `target`. Default: never, as in the simulator. */
+  readonly onCollected?: ((target: object, release: () => unknown) => void) | undefined;
   /** The store in this process, if any. Reads with `readOnlySafe: false` prefer its replicas. */
   readonly localStoreId?: (() => number) | undefined;
 }

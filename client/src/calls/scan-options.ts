@@ -30,10 +30,6 @@ export interface ScanOptions extends KeyRange, ConsistentReadOptions {
 
 /** What to iterate over. `timeoutMs` is the time for one page. */
 export interface IteratorOptions extends ScanOptions {
-  /**
-   * Default false: each page is read at a moment of its own. True: the iterator holds a snapshot until its loop ends.
-   */
-  readonly consistent?: boolean | undefined;
   /** Entries per page, default 256, at most 10,000. While the caller works on a page the next one is prefetched. */
   readonly bufSize?: number | undefined;
   /** Default false. True: from the end to the start. */

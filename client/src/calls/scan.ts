@@ -1,14 +1,14 @@
 /**
- * The client's scans. `scan` and `reverseScan` have one deadline, and by default read one instant. `iterator` has a
- * deadline for each page, and reads one instant only on request, because stores must then hold a snapshot until its
- * loop ends. `maxOutstanding` is checked only at the start, so it never stops a scan halfway.
+ * The client's scans, which by default read one instant. `scan` and `reverseScan` have one deadline, and `iterator` has
+ * one for each page. `maxOutstanding` is checked only at the start, so it never stops a scan halfway.
  */
+import type { ClientEnvironment } from "../environment.js";
 import { wantsOneInstant } from "../read-mode.js";
 import { scanAtOneInstant } from "../snapshots/consistent-scan.js";
-import { PinnedRange } from "../snapshots/pinned-range.js";
+import { InstantPages } from "../snapshots/instant-pages.js";
 import { ReadCall } from "../snapshots/read-call.js";
 import type { CallContext } from "./call-context.js";
-import { planScan, withCopiedBounds, type Entry, type IteratorOptions, type ScanOptions } from "./scan-options.js";
+import { planScan, withCopiedBounds, type Entry, type IteratorOptions, type ScanOptions, type ScanPlan } from "./scan-options.js";
 import { collectPages, iteratePages, readCurrentPage, withEntries } from "./scan-pages.js";
 
 /** The scanning calls of the client. */
@@ -20,7 +20,10 @@ export interface ScanCalls {
   scan(options?: ScanOptions): Promise<Entry[]>;
   /** The same range, greatest key first. */
   reverseScan(options?: ScanOptions): Promise<Entry[]>;
-  /** The same range lazily. */
+  /**
+   * The same range lazily. The stores keep its instant until the last page is read or the loop ends. Throws
+   * SNAPSHOT_EXPIRED if one of them fails meanwhile, and its keys have changed.
+   */
   iterator(options?: IteratorOptions): AsyncGenerator<Entry, void, undefined>;
 }
 
@@ -35,26 +38,33 @@ function scanAll(ctx: CallContext, options: ScanOptions | undefined, isReverse: 
   });
 }
 
-async function* iterate(ctx: CallContext, options: IteratorOptions): AsyncGenerator<Entry, void, undefined> {
+async function* iterate(ctx: CallContext, options: IteratorOptions, pages: InstantPages): AsyncGenerator<Entry, void, undefined> {
   const plan = planScan(ctx, options, options.reverse === true);
   const run = <T>(work: (call: ReadCall) => Promise<T>): Promise<T> =>
     ReadCall.run(ctx, nameOf(plan.isReverse), options, work);
   ctx.sender.requireCapacity(1);
-  const isPinned = options.consistent === true && wantsOneInstant(options, plan.mode);
-  const pinned = isPinned ? await run((call) => PinnedRange.open(call, plan, Infinity)) : undefined;
+  const read = wantsOneInstant(options, plan.mode)
+    ? (call: ReadCall, request: ScanPlan) => pages.read(call, request, plan.limit)
+    : (call: ReadCall, request: ScanPlan) => readCurrentPage(call, request, false);
   try {
     yield* iteratePages(plan, options.bufSize, async (request) =>
-      withEntries(ctx, await run((call) => pinned?.readPage(call, request) ?? readCurrentPage(call, request, false))),
+      withEntries(ctx, await run((call) => read(call, request))),
     );
   } finally {
-    await pinned?.close();
+    await pages.close();
   }
 }
 
-export function createScanCalls(ctx: CallContext): ScanCalls {
+export function createScanCalls(ctx: CallContext, { onCollected }: ClientEnvironment): ScanCalls {
   return {
     scan: (options) => scanAll(ctx, options, false),
     reverseScan: (options) => scanAll(ctx, options, true),
-    iterator: (options) => iterate(ctx, withCopiedBounds(options)),
+    iterator(options) {
+      const pages = new InstantPages();
+      const iterator = iterate(ctx, withCopiedBounds(options), pages);
+      // A caller of `next` may drop the iterator without ending it.
+      onCollected?.(iterator, pages.close);
+      return iterator;
+    },
   };
 }

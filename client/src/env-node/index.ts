@@ -1,6 +1,6 @@
 /** The client in Node: real clock, timers, randomness and gRPC. */
 import { RheaError, type TlsFiles } from "@rhea/common";
-import { keepAliveScheduler, nodeClock, nodeRng } from "@rhea/common/env-node";
+import { keepAliveScheduler, nodeClock, nodeRng, onCollected } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
@@ -38,7 +38,7 @@ function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientE
     );
   }
   const net = environment.net ?? grpcNet({ tls, dial });
-  return { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, warn, ...environment, net };
+  return { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, warn, onCollected, ...environment, net };
 }
 
 /**

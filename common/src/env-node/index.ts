@@ -1,5 +1,5 @@
 /** Node's implementations of the injected environment. Imported by process mains, `env-node` folders and tests only. */
-export { keepAliveScheduler, nodeClock, nodeRng, nodeScheduler } from "./time.js";
+export { keepAliveScheduler, nodeClock, nodeRng, nodeScheduler, onCollected } from "./time.js";
 export { nodeDisk } from "./disk.js";
 export { adaptLogger, type LevelLogger } from "./application-logger.js";
 export { createLogger } from "./log.js";

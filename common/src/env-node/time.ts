@@ -38,6 +38,13 @@ export const keepAliveScheduler: Scheduler = {
   },
 };
 
+const collected = new FinalizationRegistry<() => unknown>((release) => void release());
+
+/** Calls `release`, which must not refer to `target`, some time after `target` has become unreachable. */
+export function onCollected(target: object, release: () => unknown): void {
+  collected.register(target, release);
+}
+
 /** The system's random source. It must be cryptographically secure: token secrets and encryption salts come from it. */
 export const nodeRng: Rng = {
   int: (bound) => randomInt(bound),

@@ -16,6 +16,7 @@ import {
   nodeRng,
   nodeScheduler,
   readUserFile,
+  onCollected,
 } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { HandlerQueue } from "../handlers.js";
@@ -90,7 +91,7 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
   const clientOn = async (net: Net, more: ConnectOptions, localStoreId?: () => number): Promise<RheaClient> =>
     createClient(
       { ...plan.client, ...more },
-      { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, net, warn, localStoreId },
+      { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, net, warn, onCollected, localStoreId },
     );
   // Wrong client options must fail before the store registers with PD.
   if (plan.kind === "pd") await (await clientOn(remote, { pd: plan.store.pd })).close();

@@ -327,7 +327,7 @@ describe("scans", () => {
   it("iterate lazily, with the next page on its way", async () => {
     const { client, proxy, stores, time } = await makeSimulation(["m"]);
     await stores.write(ALPHABET);
-    const iterator = client.iterator({ bufSize: 5 });
+    const iterator = client.iterator({ bufSize: 5, consistent: false });
     const first = await time.finish(iterator.next());
     await time.settle();
     assert.equal((first.value as { key: Buffer }).key.toString(), "a");

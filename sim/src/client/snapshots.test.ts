@@ -55,7 +55,7 @@ const READS: Record<string, (kv: RheaClient) => Promise<string[]>> = {
     (await kv.multiGet([...KEYS, ...numbered(1_100)])).slice(0, 4).map(String),
   scan: async (kv) => valuesOf(await kv.scan()),
   "reverseScan with a limit": async (kv) => valuesOf(await kv.reverseScan({ limit: 4 })).reverse(),
-  iterator: async (kv) => valuesOf(await collect(kv.iterator({ consistent: true, bufSize: 1 }))),
+  iterator: async (kv) => valuesOf(await collect(kv.iterator({ bufSize: 1 }))),
   snapshot: async (kv) => {
     const snapshot = await kv.snapshot();
     const values = [await snapshot.get("a"), ...(await snapshot.multiGet(["b", "c"]))].map(String);
@@ -64,6 +64,38 @@ const READS: Record<string, (kv: RheaClient) => Promise<string[]>> = {
     return values;
   },
 };
+
+describe("an iterator", () => {
+  for (const reverse of [false, true])
+    it(`shows the instant of its start to a slow loop, reverse: ${reverse}`, async () => {
+      const sim = await filled();
+      const iterator = sim.client.iterator({ bufSize: 1, reverse });
+      await sim.time.finish(iterator.next());
+      await sim.time.finish(writeAll(sim.client, "1"));
+      await sim.time.finish(sim.client.deleteAll(["b", "c"]));
+      await pass(sim, 70_000);
+      assert.deepEqual(valuesOf(await sim.time.finish(collect(iterator))), ["0", "0", "0"]);
+    });
+
+  it("pins nothing if one page has all that it needs, or if it opts out", async () => {
+    const sim = await filled();
+    for (const options of [{ prefix: "b" }, { limit: 1 }, { consistent: false }, { readOnlySafe: false }]) {
+      await sim.time.finish(sim.client.iterator(options).next());
+      assert.equal(sim.stores.pins, 0);
+    }
+  });
+
+  it("releases its pins when its loop ends early, and after its last page", async () => {
+    const sim = await filled();
+    const [left, read] = [sim.client.iterator(), sim.client.iterator({ start: "c" })];
+    await sim.time.finish(left.next());
+    assert.ok(sim.stores.pins > 0);
+    await sim.time.finish(left.return());
+    await sim.time.finish(read.next());
+    await pass(sim, 100);
+    assert.equal(sim.stores.pins, 0);
+  });
+});
 
 describe("a read of several regions", () => {
   for (const [name, read] of Object.entries(READS)) {

@@ -140,7 +140,7 @@ function withLimitedCluster(name: string, starts: number, use: (scenario: Scenar
     const { subject, monitor, bulk } = scenario;
     say(`\n${name} cluster in ${subject.cluster.dataDir}, PD at ${subject.cluster.status().pd.join()}`);
     try {
-      await subject.client.deleteRange(undefined, undefined);
+      await subject.client.deleteRange({ all: true });
       await use(scenario);
     } finally {
       cpSync(join(subject.cluster.dataDir, "logs"), join(folder, `${name}-logs`), { recursive: true });

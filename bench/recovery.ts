@@ -64,7 +64,7 @@ const chosen = flags.only
 
 function withEmptyCluster<T>({ programs }: Build, kind: Kind, use: (subject: LocalSubject) => Promise<T>): Promise<T> {
   const run = async (subject: LocalSubject): Promise<T> => {
-    await subject.client.deleteRange(undefined, undefined);
+    await subject.client.deleteRange({ all: true });
     return use(subject);
   };
   return withCluster(run, { etcd: { enabled: kind.name === "keyspace" } }, { programs });

@@ -43,7 +43,7 @@ async function report({ pids }: Subject, name: string, scan: () => Promise<numbe
 sayMachine(`scan: ${keys} keys with 100 bytes each in ${regions} regions, 3 stores on this machine`);
 await withCluster(async (subject) => {
   const { client, cluster } = subject;
-  await client.deleteRange(undefined, undefined);
+  await client.deleteRange({ all: true });
   await prepareWorkload(client, { keys });
   await splitEvenly(client.admin, regions);
   await report(subject, "scan, routes known", () => msOfScan(client));

@@ -72,7 +72,7 @@ describe("users of a cluster", function () {
     await assert.rejects(ada.breakLock("own/1"), { ...DENIED, message: /administrator/ });
     assert.equal(await root.breakLock("own/1"), undefined);
     await assert.rejects(ada.scan({ start: "own/" }), DENIED);
-    await assert.rejects(ada.deleteRange("own/", undefined), DENIED);
+    await assert.rejects(ada.deleteRange({ start: "own/", all: true }), DENIED);
     await assert.rejects(ada.admin.setClusterConfig({ users: { list: [] } }), DENIED);
     assert.equal((await ada.admin.clusterInfo()).config?.users, null);
     const left = (await root.scan()).map(({ key, value }) => `${key.toString()}=${value.toString()}`);

@@ -136,7 +136,7 @@ export async function archiving(repository: string, settings: Settings): Promise
     const notBeforeMs = performance.now() + STARTUP_TRACKING_MS;
     await withCluster(async (source) => {
       await compare(await prepare(control), await prepare(source), repository, { ...settings, notBeforeMs });
-      await control.client.deleteRange(undefined, undefined);
+      await control.client.deleteRange({ all: true });
       await start(rheactl(control.cluster.status().pd, "restore", "--from", repository, "--yes")).ended;
       await checkRows("the newest restore point", control.client.iterator(), await digestOf(source.client.iterator()));
     });

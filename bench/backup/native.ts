@@ -35,7 +35,7 @@ async function measureSize(folder: string, mb: number): Promise<Seconds> {
   const seconds: Seconds = { import: NaN, backup: NaN, export: NaN, restore: NaN };
   await withCluster(async ({ client, cluster, pids }) => {
     const { pd } = cluster.status();
-    await client.deleteRange(undefined, undefined);
+    await client.deleteRange({ all: true });
     seconds.import = await timeCommand(`${mb} MB: import`, rheactl(pd, "import", file), pids);
     await rm(file);
     const backup = rheactl(pd, "backup", "run", "--once", "--to", repository);
@@ -46,7 +46,7 @@ async function measureSize(folder: string, mb: number): Promise<Seconds> {
     await rm(file);
   });
   await withCluster(async ({ client, cluster, pids }) => {
-    await client.deleteRange(undefined, undefined);
+    await client.deleteRange({ all: true });
     const restore = rheactl(cluster.status().pd, "restore", "--from", repository, "--yes");
     seconds.restore = await timeCommand(`${mb} MB: restore`, restore, pids, MEMORY_GOAL_MIB);
     await checkRows("the restored cluster", client.iterator(), digest);

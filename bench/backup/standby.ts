@@ -68,7 +68,7 @@ async function measureSize(
 ): Promise<void> {
   const report = (name: string, unit: string, measured: number, goal?: number): void =>
     row({ name: `standby, ${mb} MB: ${name}`, unit, measured, goal, better: "less" });
-  await standby.client.deleteRange(undefined, undefined);
+  await standby.client.deleteRange({ all: true });
   const { put } = await prepareWorkload(primary.client, { keys });
   await runLoad({ outstanding: 256, seconds: 3 }, put);
   const perSecond = (await runLoad({ outstanding: 256, seconds }, put)).perSecond / 4;

@@ -135,7 +135,7 @@ export function buildProgram(cli: CliEnvironment): Command {
   return program;
 }
 
-function addDataCommands(program: Command, run: Runner): void {
+function addWriteCommands(program: Command, run: Runner): void {
   program
     .command("put <key> [value]")
     .description("write a value")
@@ -161,6 +161,10 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--if-version <version>", "fail with CONDITION_FAILED unless the key has this version")
     .option("--keep-alive", "go on renewing until Ctrl-C; exit code 9 if the key is lost")
     .action(run(renew));
+}
+
+function addDataCommands(program: Command, run: Runner): void {
+  addWriteCommands(program, run);
   program
     .command("get <key>")
     .description("print a value and a newline; exit code 1 if the key is absent")
@@ -174,6 +178,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--prefix <prefix>", "all keys with this prefix")
     .option("--start <key>", "all keys from here (inclusive)")
     .option("--end <key>", "all keys up to here (exclusive)")
+    .option("--all", "all keys; with only --start or --end, all keys on that side")
     .option("--if-version <version>", "for one key: fail with CONDITION_FAILED unless it has this version")
     .action(run(del));
   program

@@ -32,6 +32,7 @@ export type { Snapshot, SnapshotCalls, SnapshotOptions, SnapshotScanOptions } fr
 export type { ScanPage, ScanPageCalls, ScanPageOptions } from "./snapshots/scan-page.js";
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
 export type { RaiseCalls, RaiseOptions } from "./calls/raise.js";
+export type { RangeToDelete } from "./calls/range-deletion.js";
 export type { AtomicCalls, FailedCheck, LockGrant, Transaction, TransactionResult } from "./calls/atomic.js";
 export type { CommitOptions, TransactionVersions } from "./calls/atomic.js";
 export type {

@@ -37,7 +37,7 @@ async function runProgram(
     await Promise.all(tasks.map((task) => task.catch((error: unknown) => state.errors.push(error))));
     assert.ifError(state.errors[0]);
   };
-  await kv.deleteRange(undefined, undefined);
+  await kv.deleteRange({ all: true });
   await run({ kv, choose: random.int, repeat });
 }
 

@@ -60,7 +60,7 @@ export function describeClient(name: string, open: (boundaries: readonly string[
         assert.ok(backend !== undefined);
         const { clients, clock, scheduler } = backend;
         const [kv, other] = clients;
-        await backend.run(kv.deleteRange(undefined, undefined));
+        await backend.run(kv.deleteRange({ all: true }));
         await backend.run(body({ kv, other, clock, until: polling(scheduler, 30_000) }));
       });
     };
@@ -184,7 +184,7 @@ export function describeClient(name: string, open: (boundaries: readonly string[
     test("counts sequences apart from keys, and starts them anew", async ({ kv, other }) => {
       assert.deepEqual(await kv.getSequence("seq", 10), { start: 0, end: 10 });
       assert.equal(await kv.get("seq"), undefined);
-      await kv.deleteRange(undefined, undefined);
+      await kv.deleteRange({ all: true });
       assert.deepEqual(await other.getSequence("seq"), { start: 10, end: 11 });
       assert.equal(await kv.getLatestSequence("seq"), 11);
       await kv.resetSequence("seq");
@@ -272,7 +272,7 @@ export function describeClient(name: string, open: (boundaries: readonly string[
       assert.equal(keysOf(await kv.scan({ start: "e", end: "r" })), "efghijklmnopq");
       assert.equal(keysOf(await kv.reverseScan({ end: "r", limit: 4 })), "qpon");
       const bare = await kv.scan({ start: "f", limit: 2, returnValue: false });
-      assert.deepEqual([keysOf(bare), bare.map(({ value }) => value.length)], ["fg", [0, 0]]);
+      assert.deepEqual(bare, [{ key: Buffer.from("f") }, { key: Buffer.from("g") }]);
       let values = "";
       for await (const { value } of kv.iterator({ bufSize: 4 })) values += value.toString();
       assert.equal(values, ALPHABET.join("").toUpperCase());

@@ -16,7 +16,7 @@ export async function fillAndEmpty(fixture: OperatedCluster, log: StepLog): Prom
     const status = await cluster.until(what, 40_000, (now) => now.isReady && isSo(now.cluster.regions?.total ?? 0));
     return status.cluster.regions?.total ?? 0;
   };
-  await client.deleteRange(undefined, undefined);
+  await client.deleteRange({ all: true });
   const before = (await client.admin.regions()).routes.length;
   fixture.write(smokeManifest({ stores: 3, regions: { maxKeys: MAX_KEYS } }));
   await client.putAll(
@@ -26,7 +26,7 @@ export async function fillAndEmpty(fixture: OperatedCluster, log: StepLog): Prom
     `regions with ${KEYS} keys`,
     await untilRegions("regions have split", (count) => count >= before + KEYS / MAX_KEYS - 1),
   );
-  await client.deleteRange(`${LEFT}\0`, undefined);
+  await client.deleteRange({ start: `${LEFT}\0`, all: true });
   const begin = performance.now();
   fixture.write(smokeManifest({ stores: 3, regions: { maxKeys: MAX_KEYS, merge: { afterSeconds: 1 } } }));
   log.figure("regions with one key", await untilRegions("regions have merged", (count) => count === 1));

@@ -192,22 +192,25 @@ export function rangeOf(options: RangeOptions): {
 export async function del(
   context: CommandContext,
   keys: readonly string[],
-  options: RangeOptions & VersionOptions,
+  options: RangeOptions & VersionOptions & { readonly all?: boolean },
 ): Promise<void> {
   const { start, end } = rangeOf(options);
-  const isRange = start !== undefined || end !== undefined;
+  const isRange = start !== undefined || end !== undefined || options.all === true;
   if (isRange === keys.length > 0) {
     throw new RheaError("INVALID_ARGUMENT", "del: specify either keys or a range (--prefix, or --start and --end)");
   }
   if (options.ifVersion !== undefined && keys.length !== 1)
     throw new RheaError("INVALID_ARGUMENT", "del: --if-version needs exactly one key; for several, use txn");
   // An empty bound usually comes from an unset shell variable, and would make the range unbounded.
-  if (start?.length === 0 || options.end === "") {
-    const all = "to delete all keys: del --end m, then del --start m";
-    throw new RheaError("INVALID_ARGUMENT", `del: --prefix, --start and --end must not be empty; ${all}`);
-  }
+  if (start?.length === 0 || options.end === "")
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      "del: --prefix, --start and --end must not be empty; --all deletes all keys",
+    );
+  if (isRange && options.prefix === undefined && (start === undefined || end === undefined) && options.all !== true)
+    throw new RheaError("INVALID_ARGUMENT", "del: give both --start and --end, or add --all to leave the range open");
   const client = await context.client();
-  if (isRange) await client.deleteRange(start, end);
+  if (isRange) await client.deleteRange({ ...(start && { start }), ...(end && { end }), all: true });
   else if (keys.length === 1) await client.delete(keys[0] ?? "", conditionOf(options));
   else await client.deleteAll(keys);
   await printText(context, isRange ? { range: options } : { keys }, "");

@@ -122,7 +122,7 @@ const deleteRange: Signature = (name, call) => {
   return (...args) => {
     if (isObject(args[0])) return byRange(...args);
     if (args.length >= 2) return byBounds(...args);
-    const advice = "use { prefix }, or { start } to delete every key from there on";
+    const advice = "use { prefix }, or { start, all: true } to delete every key from there on";
     return Promise.reject(new RheaError("INVALID_ARGUMENT", `${name}: end is missing: ${advice}`));
   };
 };

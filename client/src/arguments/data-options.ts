@@ -136,7 +136,7 @@ export const BATCH = shape({ ...WRITE_FIELDS, ...READ_FIELDS }, [
 const DELETES = [DRY_RUN, ...CONDITIONS, PREVIOUS, ...rangeRefusals("deleteRange")];
 export const DELETE = shape(CALL_FIELDS, DELETES);
 export const VERSIONED_DELETE = shape({ ...CALL_FIELDS, version: unchecked }, DELETES);
-export const DELETE_RANGE = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
+export const DELETE_RANGE = shape({ ...RANGE_FIELDS, all: boolean, ...CALL_FIELDS }, [
   DRY_RUN,
   ...CONDITIONS,
   PREVIOUS,
@@ -146,9 +146,11 @@ export const DELETE_RANGE = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
 /** Refuses every unknown field, because ignoring one that narrows the range would delete too much. */
 export const RANGE_TO_DELETE: Check = (range, path) => {
   DELETE_RANGE(range, path);
-  const unknown = Object.keys(range as object).find((name) => !(name in RANGE_FIELDS || name in CALL_FIELDS));
+  const unknown = Object.keys(range as object).find(
+    (name) => !(name in RANGE_FIELDS || name in CALL_FIELDS || name === "all"),
+  );
   if (unknown !== undefined)
-    throw new RheaError("INVALID_ARGUMENT", `${path}.${unknown} is not supported: use only prefix, start and end`);
+    throw new RheaError("INVALID_ARGUMENT", `${path}.${unknown} is not supported: use only prefix, start, end and all`);
 };
 export const NO_SEQUENCE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "sequences never expire" };
 export const SEQUENCE = shape(CALL_FIELDS, [NO_SEQUENCE_TTL, ...CONDITIONS]);

@@ -5,17 +5,7 @@
  */
 import { RheaError } from "@rhea/common";
 import { CommandKind, type KeyValueInit, type KvResult } from "@rhea/proto";
-import { isObject } from "../arguments/checks.js";
-import {
-  detach,
-  encodeBound,
-  encodeKey,
-  encodeRange,
-  encodeValue,
-  type Key,
-  type KeyRange,
-  type Value,
-} from "../keys.js";
+import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
 import { ttlOf, type CallOptions, type ConsistentReadOptions, type WriteOptions } from "../options.js";
 import { readRows } from "../snapshots/read-rows.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
@@ -23,6 +13,7 @@ import { commandResult, type CallContext } from "./call-context.js";
 import { writeList, type EntryPiece } from "./list-write.js";
 import { sendAtomic } from "./atomic-command.js";
 import { WriteRecord } from "./partial-write.js";
+import { rangeDeletion, type RangeToDelete } from "./range-deletion.js";
 
 /** A key with the value to write. */
 export interface PutEntry {
@@ -55,12 +46,12 @@ export interface MultiKeyCalls {
   /** Deletes any number of keys. Atomicity, timeouts and errors are those of {@link MultiKeyCalls.putAll}. */
   deleteAll(keys: readonly Key[], options?: CallOptions): Promise<void>;
   /**
-   * Deletes a range, atomically per region, not across. The range needs at least one field; `{ prefix: "" }` is all
-   * keys.
+   * Deletes a range, atomically per region, not across. Rejects with INVALID_ARGUMENT for a bound that is empty or
+   * undefined, and for a range with an open end unless it has `all: true`.
    */
-  deleteRange(range: KeyRange, options?: CallOptions): Promise<void>;
-  /** Deletes [start, end), atomically per region, not across. An absent bound is the end of the keyspace. */
-  deleteRange(start: Key | undefined, end: Key | undefined, options?: CallOptions): Promise<void>;
+  deleteRange(range: RangeToDelete, options?: CallOptions): Promise<void>;
+  /** Deletes [start, end). */
+  deleteRange(start: Key, end: Key, options?: CallOptions): Promise<void>;
   /**
    * Writes all updates if all expectations hold, and says whether it did. Atomic across regions; at most 16,384 keys
    * and 8 MiB.
@@ -92,22 +83,6 @@ function commonTtl(entries: readonly CompareAndPutEntry[], callTtlMs: number | u
     "INVALID_ARGUMENT",
     "compareAndPutAll: the entries differ in ttlMs; give one ttlMs for the whole call",
   );
-}
-
-type RangeDeletion = KeyRange & CallOptions;
-
-/**
- * Merges the arguments of either form of `deleteRange`. A range field counts wherever it is given: dropping it would
- * delete too much.
- */
-function rangeDeletion(first: Key | RangeDeletion | undefined, second: unknown, third?: RangeDeletion): RangeDeletion {
-  const range = isObject(first) ? (first as RangeDeletion) : ({ start: first, end: second } as RangeDeletion);
-  const options = (range === first ? (second as RangeDeletion | undefined) : third) ?? {};
-  const { prefix = options.prefix, start = options.start, end = options.end } = range;
-  if (range === first && (prefix ?? start ?? end) === undefined)
-    throw new RheaError("INVALID_ARGUMENT", 'deleteRange: give prefix, start or end; { prefix: "" } deletes all keys');
-  const { timeoutMs = range.timeoutMs, signal = range.signal } = options;
-  return { ...options, prefix: prefix === undefined ? undefined : encodeBound(prefix), start, end, timeoutMs, signal };
 }
 
 /** Writes region by region, and says whether all of them applied their part. Throws PartialWriteError. */
@@ -174,7 +149,7 @@ export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
       await writeList(ctx, pieces, DELETE_ALL, options);
     },
-    async deleteRange(first: Key | KeyRange | undefined, second?: Key | CallOptions, third?: CallOptions) {
+    async deleteRange(first: Key | RangeToDelete, second?: Key | CallOptions, third?: CallOptions) {
       const deletion = rangeDeletion(first, second, third);
       await writeInParts(ctx, [encodeRange(deletion)], DELETE_RANGE, deletion);
     },

@@ -91,7 +91,7 @@ export function useGateways(suite: Mocha.Suite): (...flags: string[]) => Promise
   });
   afterEach(async () => {
     await Promise.all(running.splice(0).map((gateway) => gateway.close()));
-    await store.deleteRange({ start: "\0" });
+    await store.deleteRange({ all: true });
   });
   after(async () => {
     await store.close();

@@ -49,7 +49,17 @@ const MISTAKES: readonly (readonly [path: string, args: readonly unknown[], advi
   ["iterator", [{ lt: "a" }], "use end"],
   ["iterator", ["a"], "{ prefix, start, end"],
   ["iterator", [{ reverse: "true" }], "true or false"],
-  ["deleteRange", [{ prefix: undefined }], "give prefix"],
+  ["deleteRange", [{ prefix: undefined }], "prefix is empty or unset"],
+  ["deleteRange", [{ prefix: "" }], "prefix is empty or unset"],
+  ["deleteRange", [{ prefix: Buffer.alloc(0), all: true }], "prefix is empty or unset"],
+  ["deleteRange", [{ prefix: "a", end: undefined }], "end is empty or unset"],
+  ["deleteRange", [{ start: undefined, end: "b" }], "start is empty or unset"],
+  ["deleteRange", ["a", ""], "end is empty or unset"],
+  ["deleteRange", [undefined, undefined], "start is empty or unset"],
+  ["deleteRange", [{}], "the range is open"],
+  ["deleteRange", [{ start: "a" }], "the range is open"],
+  ["deleteRange", [{ end: "b", all: undefined }], "the range is open"],
+  ["deleteRange", [{ all: "false" }], "true or false"],
   ["deleteRange", [{ prefix: null, start: "a" }], "expected a string"],
   ["deleteRange", [{ start: "a", endKey: "b" }], "use end"],
   ["deleteRange", ["a", { prefix: true }], "end: an Object"],
@@ -208,7 +218,7 @@ describe("a prefix", () => {
     assert.equal(keysOf(await time.finish(client.reverseScan({ prefix, limit: 2 }))), "b2,b1");
     assert.equal(String((await time.finish(client.iterator({ prefix, start: "b0" }).next())).value?.key), "b1");
     const watch = await time.finish(client.watch({ range: { prefix, end: "b1" } }));
-    await time.finish(call(client, "deleteRange", undefined, undefined, { prefix: "a" }));
+    await time.finish(call(client, "deleteRange", { all: true }, { prefix: "a" }));
     await time.finish(client.deleteRange({ prefix }));
     assert.deepEqual(await stores.keys(), ["c", "d"]);
     const event = await time.finish(watch[Symbol.asyncIterator]().next());

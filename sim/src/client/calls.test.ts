@@ -205,7 +205,7 @@ describe("calls on several keys", () => {
     await stores.split(11, "k", 30, 3);
     await time.finish(client.deleteRange("c", "t"));
     assert.deepEqual(await stores.keys(), keys.filter((key) => key < "c" || key >= "t").sort());
-    await time.finish(client.deleteRange(undefined, undefined));
+    await time.finish(client.deleteRange({ all: true }));
     assert.equal((await stores.keys()).length, 0);
     await assert.rejects(client.deleteRange("b", "a"), { code: "INVALID_ARGUMENT" });
   });

@@ -263,7 +263,7 @@ describe("a snapshot", () => {
     const sim = await filled(keys);
     const { client, stores, time } = sim;
     const snapshot = await time.finish(client.snapshot());
-    await time.finish(client.deleteRange({ start: "b" }));
+    await time.finish(client.deleteRange({ start: "b", all: true }));
     await stores.write(["a0001", "new"], "1");
     await stores.split(10, "a0050", 20, 2);
     await stores.elect(11, 3);

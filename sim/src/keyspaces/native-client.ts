@@ -35,7 +35,7 @@ export class NativeClient {
     const { random, count } = this.#cluster;
     this.#client
       .put(fromLatin1(random.pick(this.#keys)), "native")
-      .then(() => this.#client.deleteRange(FROM, undefined))
+      .then(() => this.#client.deleteRange({ start: FROM, all: true }))
       .then(
         () => count("nativeDeleteRange"),
         () => count("nativeDeleteRangeRefused"),

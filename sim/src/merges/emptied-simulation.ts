@@ -37,7 +37,7 @@ export async function runEmptiedSimulation(seed: number, regionCount: number): P
   await until("not filled", () => client.putAll(entries).then(() => ""));
   await until("too few splits", () => regions((count) => count >= regionCount));
   counts["regions"] = regionsOf(cluster).length;
-  await until("not emptied", () => client.deleteRange("k000001", undefined).then(() => ""));
+  await until("not emptied", () => client.deleteRange({ start: "k000001", all: true }).then(() => ""));
   const emptiedMs = queue.nowMs;
   await until("too few merges", () => regions((count) => count === 1));
   counts["secondsToOne"] = Math.round((queue.nowMs - emptiedMs) / 1000);

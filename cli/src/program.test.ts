@@ -344,6 +344,8 @@ describe("rheactl", () => {
   it("refuses a deletion that names both keys and a range, or neither", async () => {
     assert.equal((await rheactl(["del"])).code, 2);
     for (const bound of ["--prefix", "--start", "--end"]) assert.equal((await rheactl(["del", bound, ""])).code, 2);
+    for (const open of ["--start a", "--end a", "--all a"])
+      assert.equal((await rheactl(["del", ...open.split(" ")])).code, 2);
     assert.equal((await rheactl(["del", "a", "--prefix", "a"])).code, 2);
     values.set("a", Buffer.from("1"));
     assert.equal((await rheactl(["del", "a"])).code, 0);

@@ -27,7 +27,7 @@ export { PartialWriteError } from "./calls/partial-write.js";
 export type { CompareAndPutEntry, MultiKeyCalls, PutEntry } from "./calls/multi-key.js";
 export type { RegionFailure, WriteOutcome, WriteTarget } from "./calls/partial-write.js";
 export type { ScanCalls } from "./calls/scan.js";
-export type { Entry, IteratorOptions, ScanOptions } from "./calls/scan-options.js";
+export type { Entry, IteratorOptions, KeyEntry, KeysOnly, ScanOptions } from "./calls/scan-options.js";
 export type { Snapshot, SnapshotCalls, SnapshotOptions, SnapshotScanOptions } from "./snapshots/snapshot.js";
 export type { ScanPage, ScanPageCalls, ScanPageOptions } from "./snapshots/scan-page.js";
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";

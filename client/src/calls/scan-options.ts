@@ -10,12 +10,19 @@ import type { CallContext } from "./call-context.js";
 /** A key with its value. */
 export interface Entry {
   readonly key: Buffer;
-  /** Empty where the scan asked for keys only. */
   readonly value: Buffer;
   /** The ms until it expires; absent if it never does. */
   readonly ttlMs?: number;
   /** With the option `versions`: identifies this write of the key, for use as a condition. */
   readonly version?: string;
+}
+
+/** An entry of a scan with `returnValue: false`. It has no `value`, so it cannot be written back. */
+export type KeyEntry = Omit<Entry, "value">;
+
+/** The option that leaves the values out of a scan. */
+export interface KeysOnly {
+  readonly returnValue: false;
 }
 
 /** What to scan; by default all keys. */
@@ -24,7 +31,7 @@ export interface ScanOptions extends KeyRange, ConsistentReadOptions {
   readonly versions?: boolean | undefined;
   /** Entries at most; default all. With a limit, regions are read one after the other, and no more than it needs. */
   readonly limit?: number | undefined;
-  /** Default true. False: keys only, values come empty. */
+  /** Default true. False: the entries have no `value`. */
   readonly returnValue?: boolean | undefined;
 }
 
@@ -58,8 +65,11 @@ export function planScan(ctx: CallContext, options: ScanOptions | undefined, isR
   };
 }
 
-export function entryOf({ cluster }: CallContext, { key, value, ttlMs, expired, revision }: KeyValue): Entry {
-  const entry: { -readonly [K in keyof Entry]: Entry[K] } = { key: detach(key), value: detach(value) };
+/** With `isKeysOnly` it is a {@link KeyEntry}, as the overloads of the public calls say. */
+export function entryOf({ cluster }: CallContext, row: KeyValue, isKeysOnly: boolean): Entry {
+  const { key, value, ttlMs, expired, revision } = row;
+  const fields = isKeysOnly ? { key: detach(key) } : { key: detach(key), value: detach(value) };
+  const entry = fields as { -readonly [K in keyof Entry]: Entry[K] };
   // A value of a partly expired group can still be visible. It must not look like one that never expires.
   if (expired || ttlMs > 0) entry.ttlMs = Math.max(1, ttlMs);
   if (revision > 0) entry.version = encodeVersion(cluster.clusterId, revision);

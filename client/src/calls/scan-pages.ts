@@ -146,6 +146,6 @@ export async function* iteratePages<T>(
   }
 }
 
-export function withEntries(ctx: CallContext, { rows, rest }: Page): Page<Entry> {
-  return { rows: rows.map((row) => entryOf(ctx, row)), rest };
+export function withEntries(ctx: CallContext, { isKeysOnly }: ScanPlan, { rows, rest }: Page): Page<Entry> {
+  return { rows: rows.map((row) => entryOf(ctx, row, isKeysOnly)), rest };
 }

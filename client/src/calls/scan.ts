@@ -8,18 +8,33 @@ import { scanAtOneInstant } from "../snapshots/consistent-scan.js";
 import { InstantPages } from "../snapshots/instant-pages.js";
 import { ReadCall } from "../snapshots/read-call.js";
 import type { CallContext } from "./call-context.js";
-import { planScan, withCopiedBounds, type Entry, type IteratorOptions, type ScanOptions, type ScanPlan } from "./scan-options.js";
+import {
+  planScan,
+  withCopiedBounds,
+  type Entry,
+  type IteratorOptions,
+  type KeyEntry,
+  type KeysOnly,
+  type ScanOptions,
+  type ScanPlan,
+} from "./scan-options.js";
 import { collectPages, iteratePages, readCurrentPage, withEntries } from "./scan-pages.js";
 
 /** The scanning calls of the client. */
 export interface ScanCalls {
+  /** Without values. */
+  scan(options: ScanOptions & KeysOnly): Promise<KeyEntry[]>;
   /**
    * All entries of a range in key order, by default at one instant. For ranges that do not fit in memory use
    * {@link ScanCalls.iterator}.
    */
   scan(options?: ScanOptions): Promise<Entry[]>;
+  /** Without values. */
+  reverseScan(options: ScanOptions & KeysOnly): Promise<KeyEntry[]>;
   /** The same range, greatest key first. */
   reverseScan(options?: ScanOptions): Promise<Entry[]>;
+  /** Without values. */
+  iterator(options: IteratorOptions & KeysOnly): AsyncGenerator<KeyEntry, void, undefined>;
   /**
    * The same range lazily. The stores keep its instant until the last page is read or the loop ends. Throws
    * SNAPSHOT_EXPIRED if one of them fails meanwhile, and its keys have changed.
@@ -34,11 +49,17 @@ function scanAll(ctx: CallContext, options: ScanOptions | undefined, isReverse: 
     const plan = planScan(ctx, options, isReverse);
     ctx.sender.requireCapacity(1);
     if (wantsOneInstant(options, plan.mode)) return scanAtOneInstant(call, plan);
-    return collectPages(ctx, plan, async (request) => withEntries(ctx, await readCurrentPage(call, request, false)));
+    return collectPages(ctx, plan, async (request) =>
+      withEntries(ctx, request, await readCurrentPage(call, request, false)),
+    );
   });
 }
 
-async function* iterate(ctx: CallContext, options: IteratorOptions, pages: InstantPages): AsyncGenerator<Entry, void, undefined> {
+async function* iterate(
+  ctx: CallContext,
+  options: IteratorOptions,
+  pages: InstantPages,
+): AsyncGenerator<Entry, void, undefined> {
   const plan = planScan(ctx, options, options.reverse === true);
   const run = <T>(work: (call: ReadCall) => Promise<T>): Promise<T> =>
     ReadCall.run(ctx, nameOf(plan.isReverse), options, work);
@@ -48,7 +69,7 @@ async function* iterate(ctx: CallContext, options: IteratorOptions, pages: Insta
     : (call: ReadCall, request: ScanPlan) => readCurrentPage(call, request, false);
   try {
     yield* iteratePages(plan, options.bufSize, async (request) =>
-      withEntries(ctx, await run((call) => read(call, request))),
+      withEntries(ctx, request, await run((call) => read(call, request))),
     );
   } finally {
     await pages.close();

@@ -56,7 +56,7 @@ async function collect(
   const groups = new ExpiryGroups();
   const entries = await collectPages(call.ctx, plan, async (request) => {
     const { rows, rest } = await readPage(request);
-    return { rows: rows.filter(groups.isVisible).map((row) => entryOf(call.ctx, row)), rest };
+    return { rows: rows.filter(groups.isVisible).map((row) => entryOf(call.ctx, row, plan.isKeysOnly)), rest };
   });
   return [entries, groups];
 }

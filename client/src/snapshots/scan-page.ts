@@ -6,7 +6,7 @@
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { RangeDigest } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
-import { entryOf, planScan, type Entry, type ScanPlan } from "../calls/scan-options.js";
+import { entryOf, planScan, type Entry, type KeyEntry, type KeysOnly, type ScanPlan } from "../calls/scan-options.js";
 import { MAX_BUF_SIZE, readCurrentPage, readPageAt, restAfter, type Page } from "../calls/scan-pages.js";
 import type { Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
@@ -44,8 +44,8 @@ export interface ScanPageOptions extends SnapshotScanOptions {
 }
 
 /** The result of `scanPage`. */
-export interface ScanPage {
-  readonly entries: Entry[];
+export interface ScanPage<E = Entry> {
+  readonly entries: E[];
   /** Absent on the last page. */
   readonly cursor?: string;
   /** With `forWatch`: a watch with this `from` reports exactly the changes after the pages. */
@@ -59,6 +59,8 @@ export interface ScanPage {
 
 /** The client's call for paging across processes. */
 export interface ScanPageCalls {
+  /** Without values. */
+  scanPage(options: ScanPageOptions & KeysOnly): Promise<ScanPage<KeyEntry>>;
   /** Reads one page. Rejects with SNAPSHOT_EXPIRED if the cursor's instant is gone. */
   scanPage(options?: ScanPageOptions): Promise<ScanPage>;
 }
@@ -96,7 +98,7 @@ async function readPage(call: ReadCall, plan: ScanPlan, scan: PagedScan, from: R
       const last = entries.at(-1);
       if (last !== undefined && (entries.length === plan.limit || bytes >= PAGE_BYTES))
         return pageOf(call.ctx, scan, entries, last.key);
-      entries.push(entryOf(call.ctx, row));
+      entries.push(entryOf(call.ctx, row, plan.isKeysOnly));
       bytes += row.key.length + row.value.length;
     }
     range = read.rest;

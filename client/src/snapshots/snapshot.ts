@@ -3,7 +3,15 @@ import { RheaError } from "@rhea/common";
 import { SNAPSHOT_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import type { CallContext } from "../calls/call-context.js";
-import { planScan, withCopiedBounds, type Entry, type IteratorOptions, type ScanPlan } from "../calls/scan-options.js";
+import {
+  planScan,
+  withCopiedBounds,
+  type Entry,
+  type IteratorOptions,
+  type KeyEntry,
+  type KeysOnly,
+  type ScanPlan,
+} from "../calls/scan-options.js";
 import { collectPages, iteratePages, withEntries } from "../calls/scan-pages.js";
 import { detach, encodeKey, encodeRange, type Key, type KeyRange, type Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
@@ -40,8 +48,13 @@ export type SnapshotScanOptions = KeyRange & CallOptions & Pick<IteratorOptions,
 export interface Snapshot {
   get(key: Key, options?: CallOptions): Promise<Buffer | undefined>;
   multiGet(keys: readonly Key[], options?: CallOptions): Promise<(Buffer | undefined)[]>;
+  scan(options: SnapshotScanOptions & KeysOnly): Promise<KeyEntry[]>;
   scan(options?: SnapshotScanOptions): Promise<Entry[]>;
+  reverseScan(options: SnapshotScanOptions & KeysOnly): Promise<KeyEntry[]>;
   reverseScan(options?: SnapshotScanOptions): Promise<Entry[]>;
+  iterator(
+    options: SnapshotScanOptions & Pick<IteratorOptions, "bufSize" | "reverse"> & KeysOnly,
+  ): AsyncGenerator<KeyEntry, void, undefined>;
   iterator(
     options?: SnapshotScanOptions & Pick<IteratorOptions, "bufSize" | "reverse">,
   ): AsyncGenerator<Entry, void, undefined>;
@@ -108,12 +121,12 @@ function callsOn(ctx: CallContext, pinned: PinnedRange): Omit<Snapshot, "positio
   const scan = (options: SnapshotScanOptions | undefined, isReverse: boolean): Promise<Entry[]> =>
     ReadCall.run(ctx, "scan", options, (call) =>
       collectPages(ctx, planOf(options, isReverse), async (request) =>
-        withEntries(ctx, await pinned.readPage(call, request)),
+        withEntries(ctx, request, await pinned.readPage(call, request)),
       ),
     );
   async function* iterate(options: IteratorOptions): AsyncGenerator<Entry, void, undefined> {
     yield* iteratePages(planOf(options, options.reverse === true), options.bufSize, async (request) =>
-      withEntries(ctx, await ReadCall.run(ctx, "scan", options, (call) => pinned.readPage(call, request))),
+      withEntries(ctx, request, await ReadCall.run(ctx, "scan", options, (call) => pinned.readPage(call, request))),
     );
   }
   return {

@@ -5,7 +5,14 @@ import { INTERACTIVE_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import type { LockGrant } from "../calls/atomic.js";
 import type { CallContext } from "../calls/call-context.js";
-import { entryOf, planScan, type Entry, type ScanOptions } from "../calls/scan-options.js";
+import {
+  entryOf,
+  planScan,
+  type Entry,
+  type KeyEntry,
+  type KeysOnly,
+  type ScanOptions,
+} from "../calls/scan-options.js";
 import {
   deleteOf,
   keyCountOf,
@@ -42,6 +49,8 @@ export interface InteractiveTransaction {
    * `ttlMs` runs again if a renewal has left the key more time than that at the commit.
    */
   getEntry(key: Key): Promise<Entry | undefined>;
+  /** Without values. */
+  scan(options: TransactionScanOptions & KeysOnly): Promise<KeyEntry[]>;
   /**
    * The entries of a range in key order, as `getEntry` returns them. The callback runs again if a key is added, written
    * or removed there before the commit. A scan that reaches its `limit` guards the range only up to its last entry.
@@ -49,6 +58,8 @@ export interface InteractiveTransaction {
    * Rejects with BATCH_TOO_LARGE beyond `TRANSACTION_LIMITS`.
    */
   scan(options?: TransactionScanOptions): Promise<Entry[]>;
+  /** Without values. */
+  reverseScan(options: TransactionScanOptions & KeysOnly): Promise<KeyEntry[]>;
   /** As `scan`, greatest key first. */
   reverseScan(options?: TransactionScanOptions): Promise<Entry[]>;
   /** Writes the key at the commit. Without `ttlMs` or `keepTtl` it never expires. */
@@ -153,7 +164,8 @@ export class CallbackRun {
       const [write, row] = [own[at], stored.get(key)];
       if (write?.ops === TxnOp.TXN_DELETE) return undefined;
       // A later read returns the same row, and the caller may modify its buffers.
-      const before = row && entryOf(this.#ctx, { ...row, key: Buffer.from(row.key), value: Buffer.from(row.value) });
+      const before =
+        row && entryOf(this.#ctx, { ...row, key: Buffer.from(row.key), value: Buffer.from(row.value) }, false);
       const entry = write === undefined ? before : entryOfPut(write, before);
       return entry && withTtl && hasStoredTtl(write) ? this.#ttls.track(entry, "getEntry") : entry;
     });

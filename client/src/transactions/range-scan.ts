@@ -33,9 +33,10 @@ export async function scanWithWrites(
   const entries = stored
     .filter(({ key }) => !writes.has(toLatin1(key)))
     .concat(
-      puts.map((put) =>
-        entryOfPut(plan.isKeysOnly ? { ...put, value: EMPTY_BYTES } : put, storedByKey.get(toLatin1(put.key))),
-      ),
+      puts.map((put) => {
+        const { value, ...keyEntry } = entryOfPut(put, storedByKey.get(toLatin1(put.key)));
+        return plan.isKeysOnly ? (keyEntry as Entry) : { ...keyEntry, value };
+      }),
     )
     .sort((a, b) => (plan.isReverse ? b.key.compare(a.key) : a.key.compare(b.key)))
     .slice(0, plan.limit);

@@ -337,6 +337,32 @@ describe("scans", () => {
     assert.equal(last.map(({ key }) => key.toString()).join(""), "zyxwvutsrqponmlkjihg");
   });
 
+  it("give no values with returnValue: false, so that none can be written back", async () => {
+    const { client, stores, time } = await makeSimulation(["m"]);
+    await stores.write(["a", "z"], "kept");
+    const options = { returnValue: false } as const;
+    const snapshot = await time.finish(client.snapshot());
+    const reads = [client, snapshot].flatMap((from) => [
+      from.scan(options),
+      from.reverseScan({ ...options, limit: 2 }),
+      collect(from.iterator(options)),
+    ]);
+    reads.push(client.scanPage(options).then(({ entries }) => entries));
+    const results = await time.finish(Promise.all(reads));
+    const inTransaction = client.transaction((tx) => {
+      tx.put("a", "kept");
+      return tx.scan(options);
+    });
+    for (const entries of [...results, await time.finish(inTransaction)]) {
+      assert.deepEqual(
+        entries.map((entry) => "value" in entry),
+        [false, false],
+      );
+      // @ts-expect-error The compiler refuses it too.
+      await assert.rejects(client.putAll(entries), { code: "INVALID_ARGUMENT" });
+    }
+  });
+
   it("iterate over the range as it was at the call", async () => {
     const { client, stores, time } = await makeSimulation();
     await stores.write(["a", "b", "c"]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
-import type { Entry, InteractiveTransaction } from "@rhea/client";
+import type { InteractiveTransaction, KeyEntry } from "@rhea/client";
 import { makeSimulation } from "./testing/simulation.js";
 
 const [SHORT, HOUR, KEEP] = [{ ttlMs: 8_000 }, { ttlMs: 3_600_000 }, { keepTtl: true }];
@@ -27,7 +27,7 @@ async function start(...how: Parameters<typeof makeSimulation>) {
   return { ...sim, kv, finish, runsBesideRenewal, secondsLeft };
 }
 
-const READS: readonly ((tx: InteractiveTransaction) => Promise<Entry | undefined>)[] = [
+const READS: readonly ((tx: InteractiveTransaction) => Promise<KeyEntry | undefined>)[] = [
   (tx) => tx.getEntry("k"),
   async (tx) => (await tx.scan({ prefix: "k", returnValue: false }))[0],
   async (tx) => (await tx.reverseScan({ prefix: "k", limit: 1 }))[0],

@@ -16,13 +16,16 @@ export const LOCK_LEASE_LEVEL = 13;
 /** `rheactl restore` has `--bootstrap=check`. */
 export const RESTORE_CHECK_LEVEL = 13;
 
+/** From this level on a deleted keyspace leaves its revision for the next of that name. */
+export const FORMER_REVISION_LEVEL = 13;
+
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored
  * data may be of lower levels, which only the folder `legacy` names.
  */
 export const MIN_LEVEL = 12;
 /** The first release that supports {@link MIN_LEVEL}. */
-const MIN_RELEASE = "0.4.0";
+export const MIN_RELEASE = "0.4.0";
 
 /** The refusal of a process below {@link MIN_LEVEL}, with the upgrade step. */
 export function tooOldError(process: string): RheaError {

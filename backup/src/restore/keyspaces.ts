@@ -3,7 +3,7 @@
  * revision come from the last point at which the keyspace served.
  */
 import { RheaError } from "@rhea/common";
-import type { KeyspaceContents } from "@rhea/etcd/files";
+import { MIN_REVISION_STEP, type KeyspaceContents } from "@rhea/etcd/files";
 import { KEYSPACE_LOAD_LIMITS, KeyspaceState, keyspaceAt } from "@rhea/proto";
 import type { KeyspaceInfo, KeyspaceSettingsInit } from "@rhea/proto";
 import { incarnationsSince, missingKeyspace, type Incarnation } from "../history/keyspace-history.js";
@@ -15,8 +15,6 @@ import type { RestoreDependencies, RestoreRequest } from "./request.js";
 import type { RestoreSource } from "./source.js";
 import { isInUse, type RestoreTarget } from "./target.js";
 
-/** A watch resumes one above the last revision that it saw, and fails only if that is below the compacted revision. */
-export const MIN_REVISION_STEP = 2;
 /** How far before the chosen point a copy looks for earlier keyspaces of its name. The search reads every manifest. */
 const COPY_LOOKBACK_MS = 24 * 3_600_000;
 

@@ -3,9 +3,9 @@
  * refuses clients, and opens only after all are filled. An interrupted restore thus never serves partial data.
  */
 import { RheaError, TaskQueue } from "@rhea/common";
-import { fillKeyspace } from "@rhea/etcd/files";
+import { MIN_REVISION_STEP, fillKeyspace } from "@rhea/etcd/files";
 import { DEFAULT_KEYSPACE, KEYSPACE_SETTINGS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
-import { MIN_REVISION_STEP, type KeyspaceCreation, type KeyspaceStep } from "./keyspaces.js";
+import type { KeyspaceCreation, KeyspaceStep } from "./keyspaces.js";
 import type { RestoreDependencies } from "./request.js";
 import { hasData } from "./target.js";
 
@@ -65,7 +65,7 @@ async function describeExisting({ client }: RestoreDependencies, step: KeyspaceS
   return live;
 }
 
-async function deleteAndWait(dependencies: RestoreDependencies, live: KeyspaceInfo | undefined): Promise<void> {
+export async function deleteAndWait(dependencies: RestoreDependencies, live: KeyspaceInfo | undefined): Promise<void> {
   if (live === undefined) return;
   await dependencies.client.admin.keyspaces.delete(live);
   await waitUntilCleared(dependencies, live);

@@ -9,6 +9,7 @@ import { earliestTimeOf } from "../repository/data-order.js";
 import { resolvePoint } from "../repository/resolve.js";
 import { MAX_POINT_GAP_MS } from "../repository/restore-point.js";
 import { archivedSequences, marginsAfter, restoreCounters, type CounterPlan } from "./counters.js";
+import { restoreFormerRevisions } from "./former-revisions.js";
 import { NAMESPACE } from "./materialize.js";
 import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
 import { planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
@@ -168,6 +169,7 @@ export async function applyRestore(
   if (kind === "prefix") await write.locks();
   const keys = await write.values();
   await write.keyspaces();
+  await restoreFormerRevisions(dependencies, plan);
   if (kind === "cluster") await write.locks();
   if (kind === "cluster") await client.admin.endRestore(id);
   return { keys, warnings };

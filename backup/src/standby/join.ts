@@ -16,10 +16,15 @@ const hasOtherData = (): RheaError =>
     "this cluster has data of its own, which a standby would replace: use a new, empty cluster",
   );
 
-/** A keyspace that has only its record, such as a `default` that a health check created, does not count. */
+/**
+ * A keyspace that has only its record, such as a `default` that a health check created, does not count. Nor does a
+ * deleted one.
+ */
 async function hasData({ calls, call }: LocalSite): Promise<boolean> {
   const isKeyspaceRecord = (key: string): boolean =>
-    key === NAMESPACE.keyspaces + keyspaceRange(keyspaceOfKey(key.slice(1))).start + ROW.record;
+    [ROW.record, ROW.formerRevision].some(
+      (row) => key === NAMESPACE.keyspaces + keyspaceRange(keyspaceOfKey(key.slice(1))).start + row,
+    );
   for (const kind of Object.values(NAMESPACE))
     for await (const rows of calls.rows(kind, ALL_KEYS, call))
       if (rows.some(({ key }) => !isKeyspaceRecord(key))) return true;

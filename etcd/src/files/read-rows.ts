@@ -34,6 +34,7 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
   let record: KeyspaceRecord | undefined;
   let [lastKey, newest] = ["", 1];
   for await (const { key, value } of rows()) {
+    if (key === ROW.formerRevision) continue;
     try {
       if (key <= lastKey) throw new RangeError("it is out of order");
       lastKey = key;

@@ -32,7 +32,7 @@ describe("automatic compaction", () => {
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings });
     for (const key of keysUpTo(9)) await rig.at(1).must("Put", { key });
     await rig.time.advance(5_000);
-    assert.equal(compactedOf(rig), 0);
+    assert.equal(compactedOf(rig), 8, "only up to where it began");
   });
 
   it("keeps its pace when every replica restarts more often than the history", async () => {

@@ -11,7 +11,16 @@ import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
 import { AuthStore } from "./auth-store.js";
 import { KeyIndex, liveAt, type History, type Version } from "./key-index.js";
-import { ROW, ROW_OVERHEAD, leaseKey, leaseOfKey, subOfKey, versionKey } from "./rows.js";
+import {
+  decodeFormerRevision,
+  encodeFormerRevision,
+  ROW,
+  ROW_OVERHEAD,
+  leaseKey,
+  leaseOfKey,
+  subOfKey,
+  versionKey,
+} from "./rows.js";
 import { VersionPrefetcher } from "./version-prefetcher.js";
 
 export interface Lease {
@@ -84,6 +93,7 @@ export class KeyspaceState {
   #record = NO_RECORD;
   #authorities: ReadonlySet<string> = new Set();
   #revision = 1;
+  #formerRevision = 0;
   /** The number of versions that the current command has written. */
   #written = 0;
   #changes: Change[] = [];
@@ -114,6 +124,11 @@ export class KeyspaceState {
 
   get revision(): number {
     return this.#revision;
+  }
+
+  /** The last revision of a deleted keyspace of this name, until the next one serves; 0: none. */
+  get formerRevision(): number {
+    return this.#formerRevision;
   }
 
   get quotaBytes(): number {
@@ -171,6 +186,7 @@ export class KeyspaceState {
       this.#revision = Math.max(this.#revision, kv.modRevision);
     } else if (key.startsWith(ROW.lease)) this.#cacheLease(leaseOfKey(key), KeyspaceLease.decode(value));
     else if (key === ROW.record) this.#cacheRecord(KeyspaceRecord.decode(Buffer.from(value)));
+    else if (key === ROW.formerRevision) this.#formerRevision = decodeFormerRevision(value);
     else this.authStore.restore(key, value);
   }
 
@@ -212,7 +228,12 @@ export class KeyspaceState {
     this.update({ ...NO_RECORD, ...record });
   }
 
-  /** Deletes the last row: the keyspace is as if it had never been. */
+  setFormerRevision(revision: number): void {
+    this.#rows.put(ROW.formerRevision, revision === 0 ? undefined : encodeFormerRevision(revision));
+    this.#formerRevision = revision;
+  }
+
+  /** Deletes the keyspace's last row. Only its former revision stays. */
   erase(): void {
     this.#rows.put(ROW.record, undefined);
     this.#revision = 1;

@@ -23,6 +23,8 @@ import { CODE, EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
 import { classifyCa } from "./client-access.js";
 import type { ApplyContext } from "./command.js";
+import { compactTo } from "./compaction.js";
+import { saveFormerRevision, takeFormerRevision } from "./former-revision.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { LEASE_TTL, endLease, startLease } from "./lease-commands.js";
 import { invalid, isValidPut, refused, requireLoading, requireRoom } from "./load-checks.js";
@@ -96,7 +98,7 @@ function checkClientSettings(request: ManageKeyspaceRequest): void {
     throw invalid(request, "client names are not patterns: give exact names, or * alone");
 }
 
-export function* manage({ state, request: bytes, timestamp, secret }: ApplyContext): Work<void> {
+export function* manage({ state, request: bytes, timestamp, secret, featureLevel }: ApplyContext): Work<void> {
   const request = decode(ManageKeyspaceRequest, bytes);
   const { record } = state;
   if (request.action === KeyspaceAction.KEYSPACE_CREATE) {
@@ -105,7 +107,9 @@ export function* manage({ state, request: bytes, timestamp, secret }: ApplyConte
   }
   const exists = record.id === request.id && record.state !== Phase.KEYSPACE_DELETING;
   if (request.action === KeyspaceAction.KEYSPACE_DELETE) {
-    if (exists) state.update({ state: Phase.KEYSPACE_DELETING });
+    if (!exists) return;
+    saveFormerRevision(state, featureLevel);
+    state.update({ state: Phase.KEYSPACE_DELETING });
     return;
   }
   if (!exists) throw new EtcdError(CODE.notFound, `keyspace ${request.name} with id ${request.id} does not exist`);
@@ -131,9 +135,10 @@ function create(state: KeyspaceState, request: ManageKeyspaceRequest): void {
   const { record } = state;
   const phase = forLoading ? Phase.KEYSPACE_LOADING : Phase.KEYSPACE_SERVING;
   const created = { state: phase, id, originId, owner: owner ?? "", settings: merged(null, settings), authRevision: 1 };
-  if (record.state === Phase.KEYSPACE_ABSENT)
-    state.reset({ ...created, follows, replayed: follows === null ? null : REPLAY_START });
-  else if (record.id === replacesId && record.id !== id && record.state !== Phase.KEYSPACE_DELETING) {
+  if (record.state === Phase.KEYSPACE_ABSENT) {
+    const compactedRevision = forLoading ? 0 : takeFormerRevision(state);
+    state.reset({ ...created, compactedRevision, follows, replayed: follows === null ? null : REPLAY_START });
+  } else if (record.id === replacesId && record.id !== id && record.state !== Phase.KEYSPACE_DELETING) {
     // The name is never absent, so nothing can create an empty keyspace in between. The compacted revision keeps the
     // old revision once its rows are gone. During a deletion, replicas that have restarted no longer agree on it.
     const wasAuthEnabled = record.replaced?.wasAuthEnabled ?? record.isAuthEnabled;
@@ -210,7 +215,11 @@ function* open(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: 
     startLease(state, id, ttlSeconds, timestamp);
     yield;
   }
-  const start = replayed === null ? { compactedRevision: request.revision } : { openedRevision: request.revision };
+  const floor = takeFormerRevision(state);
+  const revision = Math.max(request.revision, floor);
+  // A loaded history is not the one that clients of the former keyspace have seen.
+  if (replayed !== null && floor > state.record.compactedRevision) compactTo(state, floor);
+  const start = replayed === null ? { compactedRevision: revision } : { openedRevision: revision };
   state.update({
     ...start,
     state: Phase.KEYSPACE_SERVING,

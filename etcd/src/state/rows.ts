@@ -1,11 +1,11 @@
 /** The keys of a keyspace's stored rows (docs/internals/formats.md), and what a row counts against the quota. */
-import { fromLatin1, toLatin1 } from "@rhea/common";
+import { asBuffer, fromLatin1, toLatin1 } from "@rhea/common";
 import { KeyValue } from "@rhea/proto/etcd";
 import type { Row } from "../host.js";
 import type { ImageVersion } from "../image.js";
 
 /** The first byte of a row's key. A scan reaches leases before the versions attached to them. */
-export const ROW = { lease: "l", record: "m", role: "r", user: "u", version: "v" } as const;
+export const ROW = { formerRevision: "f", lease: "l", record: "m", role: "r", user: "u", version: "v" } as const;
 
 /**
  * A row's overhead in bytes, mostly memory. Apply checks the quota with it, so all replicas must have the same value.
@@ -45,6 +45,14 @@ export function leaseKey(id: bigint): string {
 }
 
 export const leaseOfKey = (key: string): bigint => fromLatin1(key).readBigInt64BE(1);
+
+export function encodeFormerRevision(revision: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeDoubleLE(revision);
+  return bytes;
+}
+
+export const decodeFormerRevision = (value: Uint8Array): number => asBuffer(value).readDoubleLE();
 
 /** The row key of a user or role. */
 export const nameKey = (kind: string, name: string): string => kind + toLatin1(Buffer.from(name));

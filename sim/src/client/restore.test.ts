@@ -73,7 +73,8 @@ async function start(repository: Repository, lateMs = 0) {
     await kv.admin.keyspaces.delete(old!);
     while ((await kv.admin.keyspaces.describe(name))?.id === old!.id) await sleep(env.scheduler, 100);
   };
-  return { cluster, kv, restorer, run, backup, restore, preview, deleteKeyspace };
+  const pause = (ms: number) => sleep(env.scheduler, ms);
+  return { cluster, kv, restorer, run, pause, backup, restore, preview, deleteKeyspace };
 }
 
 /** `content` has words of the form key=value=lease, in Latin-1. The only lease is 1. */
@@ -391,6 +392,29 @@ describe("a restore", function () {
         await restore({ scope: { ...REPLACE_A.scope, to: "copy" } });
         assert.ok((await kv.admin.keyspaces.describe("copy"))!.revision > before + 1);
       }
+    });
+  });
+
+  it("keeps the revision of a deleted name through a merge of its region, and in a new cluster @slow", async () => {
+    const repository = newRepository();
+    const old = await start(repository);
+    const { keyspaces } = old.kv.admin;
+    let id = "";
+    await old.run(async () => {
+      for (const name of ["before", "here"]) await createKeyspace(old.kv, name);
+      for (const name of ["before", "here"]) await old.deleteKeyspace(name);
+      await old.kv.admin.setClusterConfig({ mergeAfterMs: 1_000 });
+      while ((await keyspaces.names()).length > 0) await old.pause(5_000);
+      assert.equal((await keyspaces.create("here")).revision, 13);
+      id = (await old.backup()).id;
+      await createKeyspace(old.kv, "after");
+      await old.backup();
+    });
+    const { kv, run, restore } = await start(repository);
+    await run(async () => {
+      await restore({ selector: { id } });
+      for (const name of ["before", "after"]) assert.ok((await kv.admin.keyspaces.create(name)).revision > 13, name);
+      assert.equal((await kv.admin.keyspaces.create("unused")).revision, 1);
     });
   });
 

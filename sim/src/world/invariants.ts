@@ -4,6 +4,7 @@ import { InvariantError } from "@rhea/common";
 import type { Row } from "@rhea/etcd";
 import { PeerRole, ROW_KINDS, keyspaceRange } from "@rhea/proto";
 import { descriptorFromProto, differences, digestRegion, type RegionDescriptor, type RegionHandle } from "@rhea/store";
+import { ROW } from "@rhea/etcd";
 import type { SimStore } from "./sim-store.js";
 
 const KEYSPACES = ROW_KINDS.keyspaces.prefix;
@@ -136,7 +137,7 @@ export async function keyspaceRows({ engine }: SeenStore, name: string): Promise
   const rows = [];
   for (let slice = await iterator?.next(512); slice?.length; slice = await iterator?.next(512)) rows.push(...slice);
   await iterator?.close();
-  return rows;
+  return rows.filter(({ key }) => key !== KEYSPACES + start + ROW.formerRevision);
 }
 
 /**

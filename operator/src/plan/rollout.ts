@@ -18,6 +18,7 @@ import { cannotReturn } from "./node-conflict.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";
+import { checkUpgradeFloor } from "./upgrade-floor.js";
 import { isRegistered, type RegisteredStore } from "./victim.js";
 
 /** Duration of the lease with which PD keeps leaders off a restarting store. */
@@ -40,8 +41,8 @@ const RECENT_RUN_MS = 600_000;
 export function planRollout(context: Context): PlanPart {
   const broken = restartBroken(context);
   const pds = planPdRollout(context);
-  if (pds !== EMPTY_PLAN) return joinParts(broken, pds);
-  return joinParts(broken, rollStores(context));
+  const next = joinParts(broken, pds === EMPTY_PLAN ? rollStores(context) : pds);
+  return next.actions.length === 0 ? next : (checkUpgradeFloor(context) ?? next);
 }
 
 /** Restarts pending or crashing processes with outdated settings at once, since no quorum depends on them. */

@@ -94,7 +94,7 @@ export interface MemberServices extends Pick<ServerRules, "isRevoked"> {
 
 /** Listens. Throws UNAVAILABLE where an address is taken. */
 export async function openMemberPorts(config: PortsConfig, services: MemberServices): Promise<MemberPorts> {
-  const rules = { requiresRoles: () => config["tls.allowWithoutRole"] !== true, isRevoked: services.isRevoked };
+  const rules = { requiresRoles: config["tls.allowWithoutRole"] !== true, isRevoked: services.isRevoked };
   const clients = services.net.createServer(rules);
   if (services.guests !== undefined) clients.trustGuests?.(services.guests);
   const peers = services.hasOnePort === true ? undefined : services.net.createServer(rules);

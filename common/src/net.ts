@@ -106,10 +106,8 @@ export interface RpcServer {
 
 /** How a server treats callers without a role, and revoked ones. */
 export interface ServerRules {
-  /** Whether callers currently need a role. Applies only if the server has a role itself. Default: no. */
-  readonly requiresRoles?: () => boolean;
-  /** The server's data predates roles, so callers get ten minutes to obtain new certificates. Default: false. */
-  readonly isUpgraded?: boolean;
+  /** Whether callers need a role. Applies only if the server has a role itself. Default: no. */
+  readonly requiresRoles?: boolean;
   /** Whether the caller's certificate is revoked. Asked at each call, and twice a second for each connection. */
   readonly isRevoked?: ((caller: Caller) => boolean) | undefined;
 }

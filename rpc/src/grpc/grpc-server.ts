@@ -26,9 +26,8 @@ import {
   type RpcStream,
   type ServerRules,
 } from "@rhea/common";
-import { nodeClock } from "@rhea/common/env-node";
 import { RevocationGuard } from "../auth/revocation-guard.js";
-import { RolelessPolicy } from "../auth/roleless-policy.js";
+import { authorizeRoleless } from "../auth/roleless-policy.js";
 import { CallFlows, type CallFlow } from "../limits/call-flow.js";
 import { limitCalls } from "../limits/call-limit.js";
 import { PROOF_HEADER, type ClusterKey } from "../auth/cluster-key.js";
@@ -108,7 +107,6 @@ export class GrpcServer implements RpcServer {
   });
   readonly #options: Options;
   readonly #security: ServerSecurity | undefined;
-  readonly #rolelessPolicy: RolelessPolicy;
   readonly #guests: GuestTrust;
   readonly #revocations: RevocationGuard | undefined;
   readonly #flows = new CallFlows();
@@ -129,7 +127,6 @@ export class GrpcServer implements RpcServer {
   constructor(options: Options) {
     this.#options = options;
     this.#security = options.source === undefined ? undefined : new ServerSecurity(options.source);
-    this.#rolelessPolicy = new RolelessPolicy(nodeClock, options);
     this.#guests = new GuestTrust(options.logger);
     const isRevoked = (caller: Caller) => options.isRevoked?.(caller) === true || this.#hasLostIssuer(caller);
     if (options.source !== undefined)
@@ -353,8 +350,8 @@ export class GrpcServer implements RpcServer {
 
   #authorizeRoleless(call: Call, method: MethodRules): Caller | RheaError | undefined {
     const { source, key } = this.#options;
-    if (source === undefined) return key && this.#rolelessPolicy.authorize(method, key.owner, key.stranger);
-    const decision = this.#rolelessPolicy.authorize(method, source.material.owner);
+    if (source === undefined) return key && authorizeRoleless(this.#options, method, key.owner, key.stranger);
+    const decision = authorizeRoleless(this.#options, method, source.material.owner);
     // Make the client reconnect, since it may have a certificate with a role by now.
     if (decision instanceof RheaError) streamOf(call).session?.close();
     return decision;

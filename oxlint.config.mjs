@@ -4,7 +4,13 @@
 //     them,
 //   - one home per heavy dependency (winston in common, the Kubernetes client in operator/src/kube).
 // Which package may import which is dependency-cruiser's part (.dependency-cruiser.cjs).
+import { readFileSync } from "node:fs";
 import { defineConfig } from "oxlint";
+
+/** From the source, because the linter runs before any build. */
+const MIN_LEVEL = Number(
+  /MIN_LEVEL = (\d+)/.exec(readFileSync(new URL("proto/src/feature-level.ts", import.meta.url), "utf8"))?.[1],
+);
 
 const INJECTED =
   "is injected (see common/src/env.ts): use the environment you were given, real ones live in */src/env-node/";
@@ -232,6 +238,11 @@ export default defineConfig({
       files: ["{common,rpc,proto,raft,etcd,store,client,embedded}/src/**/*.ts"],
       excludeFiles: [...TESTS, "**/testing/**", "common/src/thrown.ts", "store/src/procedures/realm.ts"],
       rules: { "rhea/no-instanceof-error": "error" },
+    },
+    {
+      files: ["*/src/**/*.{ts,tsx}"],
+      excludeFiles: [...TESTS, "**/testing/**", "proto/src/legacy/**"],
+      rules: { "rhea/no-old-level": ["error", MIN_LEVEL] },
     },
     { files: ["operator/src/kube/**/*.ts"], rules: imports({ home: "@kubernetes/client-node" }) },
     { files: ["common/src/env-node/**/*.ts"], rules: imports({ home: "winston" }) },

@@ -6,20 +6,15 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { pathToFileURL } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { forEachConcurrently } from "@rhea/common";
 import { startLocalCluster } from "@rhea/operator/env-node";
 import { closersPerTest, folderPerTest } from "@rhea/testkit";
 import { inClone } from "./harness/page.js";
-import { PROGRAMS, killAll, launch, run, until, rheactlOutput } from "./harness/process.js";
+import { PROGRAMS, killAll, launch, until, rheactlOutput } from "./harness/process.js";
 
-/** The last release whose LevelDB compacted beside snapshots. */
-const FAULTY_RELEASE = "0f97fa44";
 const LONG_MS = 1_800_000;
 const VALUE_BYTES = 16 << 10;
 const CONCURRENCY = 64;
@@ -136,40 +131,5 @@ describe("large data", function () {
     await target.rheactl("restore", "--from", backups, "--yes");
     await assertGets(target.kv, keys, versions);
     assert.equal((await target.kv.scan({ prefix: "doc/", returnValue: false })).length, versions.size);
-  });
-
-  it("is right after an upgrade of data on which the last release has returned stale values @long", async () => {
-    const checkout = at("release");
-    const built = await run(inClone("images/check-out.mjs"), [FAULTY_RELEASE, checkout], { timeoutMs: LONG_MS });
-    assert.equal(built.code, 0, built.err);
-    const entry = pathToFileURL(join(checkout, "operator/dist/platforms/process/index.js")).href;
-    const release = (await import(entry)) as { startLocalCluster: typeof startLocalCluster };
-    const old = await startCluster("data", release.startLocalCluster);
-    await old.kv.put("report", "");
-    const snapshot = await old.kv.snapshot({ prefix: "report", maxAgeMs: Infinity });
-    const versions: Versions = new Map();
-    // Only drafts have a TTL, so that a stale key shows without fetching every value.
-    for (let isStale = false; !isStale;) {
-      assert.ok(versions.size < 40_000, "the release has returned no stale value");
-      await forEach(
-        Array.from({ length: 300 }, (_, at) => keyOf(versions.size + at)),
-        async (key) => {
-          await old.kv.put(key, "draft", { ttlMs: 2 * LONG_MS });
-          await old.kv.put(key, valueOf(key, 1));
-          versions.set(key, 1);
-        },
-      );
-      isStale = (await Promise.all([...versions.keys()].map((key) => old.kv.ttl(key)))).some(Number.isFinite);
-    }
-    await snapshot.close();
-    await old.cluster.stop();
-
-    const { kv, rheactl } = await startCluster("data");
-    await assertGets(kv, [...versions.keys()], versions);
-    const logs = () => [0, 1, 2].map((n) => readFileSync(at("data", "logs", `demo-store-${n}.log`), "utf8")).join("");
-    assert.match(logs(), /checked its data for stale rows.*repairedKeys\W+[1-9]/);
-    const isCompared = async () => /after the upgrade.*divergentRegions\W+0.*regionsLeft\W+0/.test(logs());
-    await until("the stores compare their replicas", isCompared, LONG_MS);
-    await rheactl("verify");
   });
 });

@@ -1,65 +1,59 @@
-/** This build opens the data of every release, and serves its client. Each release is built from the history, once. */
+/**
+ * This build opens the data and restores the backup of every release. Each wrote its archive in `releases/fixtures`
+ * itself, and was killed with entries in its log that its engine lacks.
+ */
 import assert from "node:assert/strict";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { withClosers } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
-import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
+import { killAll, PROGRAMS, run, until } from "./harness/process.js";
+import { FIRST_DELETED, FIXTURES, KEYSPACE, ROWS, SEQUENCE, WAIT_MS, startCluster } from "./releases/contents.js";
 
-const RELEASES = ["e16a1641", "656cb410", "36656d43", "0f97fa44", "b3dffb25", "e3aaf4e4"];
-const CHECK_OUT = fileURLToPath(new URL("../images/check-out.mjs", import.meta.url));
-const WAIT_MS = 120_000;
-const ROWS = Array.from({ length: 500 }, (_, at) => ({ key: `k${1_000 + at}`, value: String(at).repeat(100) }));
+const WITHOUT_KEYSPACES = ["e16a1641"];
+const WITHOUT_BACKUPS = ["e16a1641", "656cb410"];
 
-describe("the data and the client of a release", function () {
-  this.timeout(10 * WAIT_MS);
+async function assertWhole(kv: RheaClient, hasKeyspace: boolean): Promise<void> {
+  const rows = (await kv.scan({})).map(({ key, value }) => ({ key: String(key), value: String(value) }));
+  assert.deepEqual(rows, ROWS.slice(0, FIRST_DELETED));
+  if (!hasKeyspace) return;
+  const keyspace = await kv.admin.keyspaces.describe(KEYSPACE.name);
+  assert.deepEqual([keyspace?.keys, (keyspace?.revision ?? 0) >= KEYSPACE.revision], [KEYSPACE.keys, true]);
+}
+
+describe("the data of a release", function () {
+  this.timeout(3 * WAIT_MS);
   afterEach(killAll);
   const inFolder = folderPerTest();
 
-  async function start(program: string, name: string, ...flags: string[]) {
-    const process = launch(program, [
-      ...["--name", name, "--data-dir", inFolder(name), "--cluster-id", "1"],
-      ...["--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0", ...flags],
-    ]);
-    const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, WAIT_MS);
-    return { address, status };
+  async function rheactl(...args: string[]): Promise<string> {
+    const { code, out, err } = await run(PROGRAMS.rheactl, args, { timeoutMs: WAIT_MS });
+    assert.equal(code, 0, err);
+    return out;
   }
 
-  async function startCluster(programs: { readonly pd: string; readonly store: string }) {
-    const { address } = await start(programs.pd, "pd");
-    const { status } = await start(programs.store, "store", "--pd", address);
-    return { options: { pd: [address], timeoutMs: WAIT_MS }, metrics: `http://${status}/metrics` };
-  }
-
-  for (const release of RELEASES)
-    it(`work after a crash and an upgrade from ${release} @long`, () =>
+  for (const archive of readdirSync(FIXTURES))
+    it(`open whole after a crash, and are restored from its backup: ${archive}`, () =>
       withClosers(async (closers) => {
-        const built = await run(CHECK_OUT, [release, inFolder("old")], { timeoutMs: 5 * WAIT_MS });
-        assert.equal(built.code, 0, built.err);
-        const entry = pathToFileURL(inFolder("old/client/dist/env-node/index.js"));
-        const old = (await import(entry.href)) as { connect: typeof connect };
-        const programOf = (name: string) => inFolder(`old/${name}/dist/bin/rhea-${name}.js`);
-        const before = await startCluster({ pd: programOf("pd"), store: programOf("store") });
-        const writer = closers.keep(await old.connect(before.options));
-        await writer.putAll(ROWS);
-        await writer.deleteRange("k1400", "l");
-        let { end } = await writer.getSequence("ids", 7);
-        await writer.close();
-        await killAll();
-
-        const { options, metrics } = await startCluster(PROGRAMS);
-        const isUpgraded = async () => (await (await fetch(metrics)).text()).includes(`feature_level ${FEATURE_LEVEL}`);
+        const isOneOf = (commits: readonly string[]) => commits.some((commit) => archive.includes(commit));
+        execFileSync("tar", ["-xzf", join(FIXTURES, archive), "-C", inFolder()]);
+        const { pd } = await startCluster(PROGRAMS, inFolder());
+        const kv = closers.keep(await connect({ pd: [pd.address], timeoutMs: WAIT_MS }));
+        await assertWhole(kv, !isOneOf(WITHOUT_KEYSPACES));
+        // Unpacked files are copies, so sequences skip a round margin.
+        assert.equal((await kv.getSequence(SEQUENCE.key, 1)).start % 1_000, 2 * SEQUENCE.step);
+        const isUpgraded = async () => (await kv.admin.clusterInfo()).featureLevel === FEATURE_LEVEL;
         await until("the new feature level is active", isUpgraded, WAIT_MS);
-        for (const open of [old.connect, connect]) {
-          const kv = closers.keep(await open(options));
-          const rows = (await kv.scan({})).map(({ key, value }) => ({ key: String(key), value: String(value) }));
-          assert.deepEqual(rows, ROWS.slice(0, 400));
-          assert.equal((await kv.getSequence("ids", 1)).start, end++);
-          await kv.put("a", "1");
-          assert.equal(await kv.compareAndPut("a", "1", "2"), true);
-          assert.equal(String(await kv.get("a")), "2");
-          await kv.delete("a");
+        assert.ok((await kv.atomic().delete("k1000").put("z", "").commit()).ok);
+
+        assert.equal(existsSync(inFolder("backup")), !isOneOf(WITHOUT_BACKUPS));
+        if (!isOneOf(WITHOUT_BACKUPS)) {
+          await rheactl("--pd", pd.address, "restore", "--from", inFolder("backup"), "--replace", "--yes");
+          await assertWhole(kv, true);
         }
         await closers.close();
       }));

@@ -26,7 +26,7 @@ import { untilHealthy } from "./smoke/fixture.js";
 
 const INVOCATION = { name: "refresh", key: "z/8" };
 /** The last release of the feature level before. */
-const PREVIOUS_RELEASE = "e3aaf4e4";
+const PREVIOUS_RELEASE = "446c4251";
 const COUNTERS = 30;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
@@ -125,9 +125,9 @@ describe("an upgrade from the feature level before", function () {
     parts.set(name, await ready(process, 60_000));
   };
   const page = (name: string, path: string) => pageOf(parts.get(name)?.status ?? "", path);
-  /** The feature level that a store writes; builds without that figure are of level 1. */
+  /** The feature level that a store writes. */
   const levelOf = async (name: string): Promise<number> =>
-    Number(/^rhea_store_feature_level (\d+)$/m.exec(await page(name, "/metrics"))?.[1] ?? 1);
+    Number(/^rhea_store_feature_level (\d+)$/m.exec(await page(name, "/metrics"))?.[1]);
   const regionsOf = async (name: string) =>
     JSON.parse(await page(name, "/debug/regions")) as {
       regionId: number;
@@ -188,7 +188,7 @@ describe("an upgrade from the feature level before", function () {
     await kv.getSequence("z/used", 5);
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
     const watch = await kv.watch({ key: "z/7" });
-    await assert.rejects(kv.invoke(INVOCATION, { timeoutMs: 1_000 }), /VERSION_UNSUPPORTED|upgrade/);
+    await kv.invoke(INVOCATION);
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {

@@ -15,7 +15,12 @@ import { workspaces } from "./setup/workspaces.mjs";
  */
 async function lint(files) {
   const sources = Object.fromEntries(Object.entries(files).map(([path, lines]) => [path, `${lines.join("\n")}\n`]));
-  for (const path of ["oxlint.config.mjs", "scripts/lint-rules.mjs", "scripts/comment-width.mjs"])
+  for (const path of [
+    "oxlint.config.mjs",
+    "scripts/lint-rules.mjs",
+    "scripts/comment-width.mjs",
+    "proto/src/feature-level.ts",
+  ])
     sources[path] = readFileSync(join(ROOT, path), "utf8");
   const { output } = await judge(sources, [
     "oxlint",
@@ -58,6 +63,8 @@ describe("rules: lint @slow", function () {
     ["randomBytes", 'export { randomBytes } from "node:crypto";', /no-restricted-imports.*Randomness is injected/],
   ]);
   const always = /** @type {const} */ ([
+    ["an old feature level", "export const f = (featureLevel: number) => featureLevel >= 9;", /no-old-level/],
+    ["a constant for one", "export const TTL_LEVEL = 4;", /no-old-level/],
     ["a floating promise", "Promise.resolve(1);", /no-floating-promises/],
     ["an unsafe use of any", 'export const n: number = JSON.parse("1");', /no-unsafe-assignment/],
     ["a needless exception", "// oxlint-disable-line no-console", /Unused oxlint-disable/],

@@ -35,6 +35,21 @@ const functionLength = {
   }),
 };
 
+/** @type {Rule} Refuses a number below the option where it is compared with, or stands for, a feature level. */
+const noOldLevel = {
+  meta: { schema: [{ type: "integer" }] },
+  create: (context) => ({
+    Literal(node) {
+      if (typeof node.value !== "number" || node.value < 1 || node.value >= Number(context.options[0])) return;
+      const { left, right, key, id, operator = "=" } = /** @type {any} */ (node.parent);
+      const other = key ?? id ?? (left === node ? right : left);
+      if (!other || ["+", "-"].includes(operator)) return;
+      if (/([fF]eatureLevel|_LEVEL|level\.level)$/.test(context.sourceCode.getText(other)))
+        context.report({ node, message: "Only proto/src/legacy may name a feature level below MIN_LEVEL." });
+    },
+  }),
+};
+
 /** @type {Rule} Under Jest, the errors of Node's modules are no instances of the global classes. */
 const noInstanceofError = {
   create: (context) => ({
@@ -49,6 +64,7 @@ export default {
   rules: {
     "comment-width": commentWidth,
     "no-instanceof-error": noInstanceofError,
+    "no-old-level": noOldLevel,
     "no-restricted-syntax": restrictedSyntax,
     "max-lines-per-function": functionLength,
   },

@@ -225,7 +225,7 @@ describe("rheactl offline log", function () {
       await kv.close();
       const holed = await rheactl("offline", "data", "export", dataDir, "region", "3");
       assert.equal(holed.out, out);
-      assert.match(holed.err, /the key-value engine has lost writes/);
+      assert.match(holed.err, /CORRUPTION.*the key-value engine has lost writes/);
     });
   }
 });

@@ -49,11 +49,18 @@ export async function withReader<T>(
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
   const { repository, selector } = await openSelection(context, flags);
   const progress = startProgress(context);
-  return read({
+  const damages: string[] = [];
+  const result = await read({
     repository,
     progress,
     selector: { ...selector, covering: [keyspace === undefined ? range : keyspaceRange(keyspace)] },
     startPhase: (label, unit) => progressBar(context, progress, label, unit === "bytes" ? bytesText : String),
-    onDamage: (damage) => progress.warn(`some points are left out: ${damage}`),
+    onDamage(damage) {
+      damages.push(damage);
+      progress.warn(`some points are left out: ${damage}`);
+    },
   }).finally(() => progress.clear());
+  if (damages.length > 0)
+    throw new RheaError("CORRUPTION", "the result is incomplete, because some points are unreadable");
+  return result;
 }

@@ -9,6 +9,7 @@ import { warn } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 
+const DELETION_POLL_MS = 100;
 const HEADERS = ["NAME", "STATE", "REVISION", "KEYS", "SIZE", "LEADER", "WEIGHT", "ALARM"];
 const STATES = {
   [KeyspaceState.KEYSPACE_ABSENT]: "absent",
@@ -154,5 +155,23 @@ export async function deleteKeyspace(
   const question = `Keyspace ${name} and its ${keys} keys will be gone for good. Type its name to continue: `;
   if (!yes) await requireConfirmation(context.cli, question, name);
   await keyspaces.delete(info);
+  await waitUntilGone(context, info);
   await print(context, { name, deleted: true }, ["RESULT"], [[`keyspace ${name} is deleted`]]);
+}
+
+/** Its rows go in the background, and the name is taken until then. Waits for as long as they get fewer. */
+async function waitUntilGone(context: CommandContext, { name, id }: KeyspaceInfo): Promise<void> {
+  const { cli, timeoutMs } = context;
+  const { keyspaces } = await context.admin();
+  for (let [bytes, untilMs] = [Infinity, 0]; ;) {
+    const left = await keyspaces.describe(name);
+    if (left?.id !== id) return;
+    if (left.bytes < bytes) [bytes, untilMs] = [left.bytes, cli.now() + timeoutMs];
+    if (cli.now() >= untilMs)
+      throw new RheaError(
+        "DEADLINE_EXCEEDED",
+        `keyspace ${name} is closed, but is still being deleted: see rheactl keyspace list`,
+      );
+    await cli.sleep(DELETION_POLL_MS);
+  }
 }

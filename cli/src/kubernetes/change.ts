@@ -1,18 +1,46 @@
 /** `kubectl rhea drain`, `undo` and `restart`. They patch the custom resources, and the operator does the work. */
 import { RheaError } from "@rhea/common";
-import { RESTARTED_AT_ANNOTATION } from "@rhea/common/kubernetes";
+import { COMPONENT_LABEL, RESTARTED_AT_ANNOTATION } from "@rhea/common/kubernetes";
 import { RESOURCES } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";
-import { findRheaCluster, findRheaStore } from "./cluster-objects.js";
+import { durationMs } from "../commands/duration.js";
+import { findRheaCluster, findRheaStore, listPods, listRheaStores, type FoundCluster } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
+import { readyOf, waitForJob } from "./operator-wait.js";
+
+const MEMBERS = ["pd", "store"];
+
+/** `--wait TIME`, or false for `--no-wait`. */
+interface WaitFlags {
+  readonly wait: string | false;
+}
+
+const waitMsOf = ({ wait }: WaitFlags): number | undefined =>
+  wait === false ? undefined : durationMs(wait, "--wait", { minMs: 0 });
 
 /** `drain NAME STORE`: empties a store and puts another in its place. */
-export async function drainStore(context: PluginContext, name: string, storeName: string): Promise<void> {
+export async function drainStore(
+  context: PluginContext,
+  name: string,
+  storeName: string,
+  flags: WaitFlags,
+): Promise<void> {
+  const timeoutMs = waitMsOf(flags);
   await setDrain(context, name, storeName, true);
+  const isDone = async (cluster: FoundCluster): Promise<boolean> => {
+    const stores = await listRheaStores(context.kube, cluster);
+    const store = stores.find(({ metadata }) => metadata?.name === storeName);
+    if (store === undefined || store.spec.drain === true) return store === undefined;
+    throw new RheaError("OPERATION_REFUSED", `the drain of ${storeName} was cancelled`);
+  };
+  if (timeoutMs !== undefined)
+    await waitForJob(context, name, { what: `the drain of ${storeName}`, timeoutMs, isDone });
   await printText(
     context,
     { cluster: name, store: storeName, drain: true },
-    `${storeName} is being drained and replaced; kubectl rhea status ${name} shows progress, kubectl rhea undo ${name} ${storeName} cancels it\n`,
+    timeoutMs === undefined
+      ? `${storeName} is being drained and replaced; kubectl rhea status ${name} shows progress, kubectl rhea undo ${name} ${storeName} cancels it\n`
+      : `${storeName} is drained and removed\n`,
   );
 }
 
@@ -39,21 +67,32 @@ async function setDrain({ kube }: PluginContext, name: string, storeName: string
 }
 
 /** `restart NAME`: restarts PD and the stores one by one, leaders first moved away. */
-export async function restartAll(context: PluginContext, name: string): Promise<void> {
+export async function restartAll(context: PluginContext, name: string, flags: WaitFlags): Promise<void> {
   const { kube, wallMs } = context;
+  const timeoutMs = waitMsOf(flags);
   const { namespace, object } = await findRheaCluster(kube, name);
   if (object.spec.mode === "Paused") {
     throw new RheaError("OPERATION_REFUSED", `cluster ${name}: spec.mode is Paused: set it to Reconcile first`);
   }
+  const memberUids = async () =>
+    (await listPods(kube, { name, namespace }))
+      .filter(({ metadata }) => MEMBERS.includes(metadata?.labels?.[COMPONENT_LABEL] ?? ""))
+      .map(({ metadata }) => metadata?.uid);
+  const before = new Set(await memberUids());
+  const isDone = async (cluster: FoundCluster): Promise<boolean> =>
+    readyOf(cluster)?.status === "True" && (await memberUids()).every((uid) => !before.has(uid));
   const at = new Date(wallMs()).toISOString();
   await kube.client.mergePatch(
     RESOURCES.rheaClusters,
     { namespace, name },
     { metadata: { annotations: { [RESTARTED_AT_ANNOTATION]: at } } },
   );
+  if (timeoutMs !== undefined) await waitForJob(context, name, { what: "the restart", timeoutMs, isDone });
   await printText(
     context,
     { cluster: name, restartedAt: at },
-    `${name}: its pods are restarted one by one; kubectl rhea plan ${name} shows the next step\n`,
+    timeoutMs === undefined
+      ? `${name}: its pods are restarted one by one; kubectl rhea plan ${name} shows the next step\n`
+      : `${name} is restarted and Ready\n`,
   );
 }

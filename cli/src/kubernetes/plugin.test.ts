@@ -105,6 +105,8 @@ function world(): World {
 
 describe("kubectl rhea", () => {
   let objects: World;
+  /** Stands for the operator. */
+  let onPoll: () => void;
   let patches: { name: string; patch: object }[];
   let targets: (Target & { readonly files: readonly string[]; readonly dialled: string | undefined })[];
   let values: Map<string, string>;
@@ -115,6 +117,7 @@ describe("kubectl rhea", () => {
 
   beforeEach(() => {
     objects = world();
+    onPoll = () => undefined;
     patches = [];
     targets = [];
     deleted = [];
@@ -177,7 +180,7 @@ describe("kubectl rhea", () => {
           return { planRecovery, close: () => undefined } as unknown as Admin;
         },
         now: () => 0,
-        sleep: async () => undefined,
+        sleep: async () => onPoll(),
       },
       openKube: ({ namespace = "ns" }) => ({
         namespace,
@@ -283,7 +286,7 @@ describe("kubectl rhea", () => {
   });
 
   it("drains through the store's record, and takes it back", async () => {
-    assert.equal((await plugin(["drain", "demo", "demo-store-0"])).code, 0);
+    assert.equal((await plugin(["drain", "demo", "demo-store-0", "--no-wait"])).code, 0);
     assert.deepEqual(patches, [{ name: "demo-store-0", patch: { spec: { drain: true } } }]);
     const undone = await plugin(["undo", "demo", "demo-store-0"]);
     assert.match(undone.out, /raise spec.stores.replicas/); // nobody had asked for a drain
@@ -291,8 +294,29 @@ describe("kubectl rhea", () => {
     assert.match((await plugin(["drain", "demo", "demo-store-7"])).err, /there is demo-store-0, demo-store-2/);
   });
 
+  it("waits until a drained store is removed, and fails if the time is over or the operator is paused", async () => {
+    const drain = (...flags: string[]) => plugin(["drain", "demo", "demo-store-0", ...flags]);
+    Object.assign(objects["rheastores"]![0]!, { spec: { drain: true } });
+    assert.match((await drain("--wait", "0s")).err, /DEADLINE_EXCEEDED.*2 of 3 stores serving/);
+    Object.assign(objects["rheaclusters"]![0]!, { spec: { mode: "Paused" } });
+    assert.match((await drain()).err, /OPERATION_REFUSED.*spec.mode is Paused/);
+    Object.assign(objects["rheaclusters"]![0]!, { spec: {} });
+    onPoll = () => void objects["rheastores"]!.shift();
+    assert.deepEqual(
+      [(await drain()).out, objects["rheastores"]!.length],
+      ["demo-store-0 is drained and removed\n", 1],
+    );
+  });
+
+  it("waits until a restart has replaced every pod, although the cluster is still said to be Ready", async () => {
+    Object.assign(objects["rheaclusters"]![0]!, { status: { conditions: [{ type: "Ready", status: "True" }] } });
+    const old = [...objects["pods"]!];
+    onPoll = () => void Object.assign(old.pop()!.metadata!, { uid: "new" });
+    assert.deepEqual([(await plugin(["restart", "demo"])).out, old.length], ["demo is restarted and Ready\n", 0]);
+  });
+
   it("asks for a restart by an annotation with the time", async () => {
-    await plugin(["restart", "demo"]);
+    await plugin(["restart", "demo", "--no-wait"]);
     const at = new Date(NOW).toISOString();
     assert.deepEqual(patches, [
       { name: "demo", patch: { metadata: { annotations: { "rheakv.io/restarted-at": at } } } },
@@ -342,8 +366,13 @@ describe("kubectl rhea", () => {
   });
 
   it("prints every result and error as JSON when -o comes before or after the command", async () => {
-    const commands = ["status", "plan", "explain", "restart", "recover", "report"].map((command) => [command, "demo"]);
-    for (const args of [...commands, ["drain", "demo", "demo-store-0"], ["undo", "demo", "demo-store-0"]]) {
+    const commands = ["status", "plan", "explain", "recover", "report"].map((command) => [command, "demo"]);
+    for (const args of [
+      ...commands,
+      ["restart", "demo", "--no-wait"],
+      ["drain", "demo", "demo-store-0", "--no-wait"],
+      ["undo", "demo", "demo-store-0"],
+    ]) {
       const { out } = await plugin(["-o", "json", ...args]);
       assert.equal(typeof JSON.parse(out), "object");
       assert.equal((await plugin([...args, "-o", "json"])).out, out);

@@ -94,9 +94,9 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
   command("explain <name> [store]", "explain the state of the cluster or a store, with pods and events").action(
     run(explain),
   );
-  command("drain <name> <store>", "drain a store and replace it").action(run(drainStore));
+  waiting(command("drain <name> <store>", "drain a store and replace it")).action(run(drainStore));
   command("undo <name> <store>", "cancel a drain").action(run(undoDrain));
-  command("restart <name>", "restart all pods, one by one").action(run(restartAll));
+  waiting(command("restart <name>", "restart all pods, one by one")).action(run(restartAll));
   addRecoverFlags(command("recover <name>", RECOVER), environment).action(run(recoverCluster));
   command("report <name>", "write status, events, pods and logs into a directory")
     .option("--directory <path>", "output directory; default: ./rhea-report-NAME-TIME")
@@ -132,4 +132,10 @@ async function forwardCommand(context: PluginContext, name: string, args: readon
   } finally {
     await connection.close();
   }
+}
+
+function waiting(command: Command): Command {
+  return command
+    .option("--wait <time>", "how long to wait until the operator has finished", "30m")
+    .option("--no-wait", "return once it is requested");
 }

@@ -64,10 +64,6 @@ export async function dataExport(
     if (replica === undefined) {
       throw new RheaError("NOT_FOUND", `${directory}: there is no ${kind} ${id}; see rheactl offline data list`);
     }
-    if (!replica.isWhole) {
-      const advice = "rows may be missing or old; prefer the copy of another store";
-      warn(context, `${kind} ${id}: the key-value engine has lost writes: ${advice}`);
-    }
     const { intentCount = 0 } = replica;
     if (intentCount > 0)
       warn(context, `region ${id}: ${intentCount} keys are in unfinished transactions, and keep their earlier values`);
@@ -77,9 +73,10 @@ export async function dataExport(
       await exportRows(context, wireRows(replica));
       refuseKeyspace(`${kind} ${id}`, replica.descriptor.start, replica.descriptor.end);
     } else await saveKeyspace(context, replica, snapshot);
-    if (replica.damage.length === 0) return;
+    const damage = [...replica.damage, ...(replica.isWhole ? [] : ["the key-value engine has lost writes"])];
+    if (damage.length === 0) return;
     const outcome = "exported what is left, but rows may be missing or outdated, and deleted ones may be back";
-    throw new RheaError("CORRUPTION", `${kind} ${id}: ${outcome}: ${replica.damage.join(", ")}`);
+    throw new RheaError("CORRUPTION", `${kind} ${id}: ${outcome}: ${damage.join(", ")}`);
   });
 }
 

@@ -42,8 +42,8 @@ describe("a tight quota", () => {
     });
   const setQuota = (pods: number) =>
     lane.apply({ apiVersion: "v1", kind: "ResourceQuota", metadata: { name: "team" }, spec: { hard: { pods } } });
-  const plugin = (command: string) =>
-    mustRun(process.execPath, [PLUGIN, "--namespace", lane.namespace, command, "demo"]);
+  const plugin = (command: string, ...flags: string[]) =>
+    mustRun(process.execPath, [PLUGIN, "--namespace", lane.namespace, command, "demo", ...flags]);
   const podNames = async () => (await demo.pods()).map(({ metadata }) => metadata.name);
   const untilSays = (type: string, pattern: RegExp) => demo.untilSays(type, pattern, WAIT_MS);
 
@@ -75,7 +75,7 @@ describe("a tight quota", () => {
 
   it("restarts PD and all stores in their own slots", async () => {
     const before = new Set((await demo.pods()).map(({ metadata }) => metadata.uid));
-    await plugin("restart");
+    await plugin("restart", "--no-wait");
     const areNew = async () => (await demo.pods()).filter(({ metadata }) => !before.has(metadata.uid)).length === 4;
     await until("all pods are new", areNew, WAIT_MS);
     assert.deepEqual(await podNames(), MEMBERS);

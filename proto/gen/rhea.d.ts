@@ -3319,6 +3319,7 @@ export interface Handshake {
   logEnd: number;
   directoryId: Uint8Array;
   hasJoined: boolean;
+  firstLevel: number;
 }
 export interface HandshakeInit {
   readonly protocolVersion?: number | undefined;
@@ -3332,6 +3333,7 @@ export interface HandshakeInit {
   readonly logEnd?: number | undefined;
   readonly directoryId?: Uint8Array | undefined;
   readonly hasJoined?: boolean | undefined;
+  readonly firstLevel?: number | undefined;
 }
 export declare const Handshake: MessageCodec<Handshake, HandshakeInit>;
 export interface ProcessCondition {

@@ -6164,6 +6164,7 @@ function readHandshake(r) {
   let $logEnd = 0;
   let $directoryId = NO_BYTES;
   let $hasJoined = false;
+  let $firstLevel = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -6178,12 +6179,13 @@ function readHandshake(r) {
       case 72: $logEnd = r.uint64(); break;
       case 82: $directoryId = r.bytes(); break;
       case 88: $hasJoined = r.bool(); break;
+      case 96: $firstLevel = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd, directoryId: $directoryId, hasJoined: $hasJoined };
+  return { protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd, directoryId: $directoryId, hasJoined: $hasJoined, firstLevel: $firstLevel };
 }
-function writeHandshake({ protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd, directoryId: $directoryId, hasJoined: $hasJoined }, w = new Writer()) {
+function writeHandshake({ protocolVersion: $protocolVersion, clusterId: $clusterId, storeId: $storeId, incarnation: $incarnation, bootNonce: $bootNonce, featureLevel: $featureLevel, toStoreId: $toStoreId, address: $address, logEnd: $logEnd, directoryId: $directoryId, hasJoined: $hasJoined, firstLevel: $firstLevel }, w = new Writer()) {
   if ($protocolVersion != null && $protocolVersion !== 0) w.uint32(8).uint32($protocolVersion);
   if ($clusterId != null && $clusterId !== 0) w.uint32(16).uint64($clusterId);
   if ($storeId != null && $storeId !== 0) w.uint32(24).uint64($storeId);
@@ -6195,6 +6197,7 @@ function writeHandshake({ protocolVersion: $protocolVersion, clusterId: $cluster
   if ($logEnd != null && $logEnd !== 0) w.uint32(72).uint64($logEnd);
   if ($directoryId != null && $directoryId.length > 0) w.uint32(82).bytes($directoryId);
   if ($hasJoined != null && $hasJoined !== false) w.uint32(88).bool($hasJoined);
+  if ($firstLevel != null && $firstLevel !== 0) w.uint32(96).uint32($firstLevel);
   return w;
 }
 export const Handshake = { encode: writeHandshake, decode: (bytes) => readHandshake(readerOf(bytes)) };

@@ -154,6 +154,8 @@ export interface RaftHostOptions {
   readonly bootNonce: Uint8Array;
   /** The feature level that this build supports, sent in handshakes. */
   readonly featureLevel: number;
+  /** Supplies the `firstLevel` of this process's handshakes, and gets that of each one that it accepts. */
+  readonly firstLevel?: { readonly level: number; meet(storeId: number, level: number): void } | undefined;
   /**
    * Enables the stale-disk check. Default: groups start at once, and the incarnations of other processes are remembered
    * only in memory.

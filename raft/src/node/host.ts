@@ -86,6 +86,7 @@ class Host implements RaftHost, GroupHost<Group> {
       incarnation,
       bootNonce,
       featureLevel,
+      firstLevel: options.firstLevel,
       address,
       durableFrame,
       directory: options.directoryCheck,

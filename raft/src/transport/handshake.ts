@@ -18,6 +18,7 @@ export interface LocalIdentity {
   readonly incarnation: number;
   readonly bootNonce: Uint8Array;
   readonly featureLevel: number;
+  readonly firstLevel?: { readonly level: number; meet(storeId: number, level: number): void } | undefined;
   /** `host:port` at which this process is reached; empty: it does not say. */
   readonly address: string;
   /**
@@ -102,6 +103,7 @@ export class Handshaker {
       incarnation,
       bootNonce,
       featureLevel,
+      firstLevel: this.local.firstLevel?.level,
       toStoreId,
       address,
       logEnd: this.#logEnd,
@@ -145,8 +147,10 @@ export class Handshaker {
       );
     }
     const refusal = this.#checkDirectory(handshake) ?? this.#incarnations.meet(handshake.storeId, handshake);
-    if (refusal === undefined && handshake.address !== "") this.#addresses.set(handshake.storeId, handshake.address);
-    return refusal;
+    if (refusal !== undefined) return refusal;
+    if (handshake.address !== "") this.#addresses.set(handshake.storeId, handshake.address);
+    this.local.firstLevel?.meet(handshake.storeId, handshake.firstLevel);
+    return undefined;
   }
 
   #checkDirectory({ storeId, address, directoryId, hasJoined }: Handshake): RheaError | undefined {

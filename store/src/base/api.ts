@@ -121,6 +121,10 @@ export interface StoreEngineOptions {
   readonly retainedDirectory?: string;
   /** Created where this store has never had a region or tombstone of that id; ignored otherwise. */
   readonly initialRegions?: readonly InitialRegion[];
+  /**
+   * Without PD: the stores of the voters of each of the cluster's first regions, which decide its first feature level.
+   */
+  readonly firstVoters?: readonly (readonly number[])[] | undefined;
   readonly limits?: Partial<StoreLimits>;
   /** Accept all writes below `reserveBytes`. Leadership still moves to a voter with space. Default false. */
   readonly writesIntoReserve?: boolean;

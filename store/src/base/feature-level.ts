@@ -56,6 +56,13 @@ export class ActiveFeatureLevel {
     return this.#raising.done;
   }
 
+  /** Like `raise`, but in effect at once. Only for a cluster that no older build has ever been part of. */
+  adopt(level: number): void {
+    // It fails only if the key-value engine does, which stops the process.
+    this.raise(level).catch(() => undefined);
+    this.#level = Math.max(this.#level, level);
+  }
+
   #put(level: number): void {
     const record = Buffer.alloc(4);
     record.writeUInt32LE(level);

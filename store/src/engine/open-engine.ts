@@ -15,6 +15,7 @@
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { MIN_LEVEL, rulesAt, FEATURE_LEVEL } from "@rhea/proto";
 import { IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
+import { FirstLevel } from "../base/first-level.js";
 import { finishMerges } from "../merge/merges.js";
 import { KeySample } from "../overlay/key-sample.js";
 import { Overlay } from "../overlay/overlay.js";
@@ -95,11 +96,8 @@ export async function openEngine(
     startWriteTimer: () => counters.engineWriteTimes.startTimer(env.clock),
     onFailed: fatal,
   });
-  const comparesReplicas = options.compareIntervalMs !== undefined;
-  if (comparesReplicas && !rulesAt(storedLevel).hasComparedReplicas && stored.length > 0)
-    requireUpgradeComparisons(overlay);
   const replies = new FlushQueue(env.scheduler);
-  const level = new ActiveFeatureLevel(storedLevel, overlay);
+  const { level, firstLevel } = openLevels(options, overlay, storedLevel, stored.length > 0);
   const parts = { options, limits, log, durableFrame, overlay, level, counters, replies, fatal };
   const engine = new StoreEngineCore({ ...parts, sample: new KeySample(overlay) });
   const host = raft.createRaftHost({
@@ -108,6 +106,7 @@ export async function openEngine(
     incarnation: options.incarnation,
     bootNonce: options.bootNonce,
     featureLevel: FEATURE_LEVEL,
+    firstLevel,
     staleDiskCheck: staleDiskCheck && { ...staleDiskCheck, isCopyUnresolved: () => engine.isCopyUnresolved },
     log,
     ...env,
@@ -132,6 +131,16 @@ export async function openEngine(
   if (storedLevel < MIN_LEVEL) await overlay.flush();
   host.start();
   return engine;
+}
+
+/** Queues the migrations that the disk's level needs, and after them the raise to `MIN_LEVEL`. */
+function openLevels(options: StoreEngineOptions, overlay: Overlay, storedLevel: number, hasRegions: boolean) {
+  const { storeId, firstVoters, compareIntervalMs } = options;
+  if (compareIntervalMs !== undefined && hasRegions && !rulesAt(storedLevel).hasComparedReplicas)
+    requireUpgradeComparisons(overlay);
+  const level = new ActiveFeatureLevel(storedLevel, overlay);
+  const isNew = storedLevel === 0 && !hasRegions;
+  return { level, firstLevel: firstVoters && new FirstLevel({ storeId, firstVoters, isNew, overlay, active: level }) };
 }
 
 function describeGroup(engine: StoreEngineCore, groupId: number) {

@@ -31,6 +31,8 @@ const EXPIRY_INDEX = `${LOCAL}i`;
 const EXPIRY_RUN = `${LOCAL}e`;
 /** Key of the last known cluster feature level. */
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
+/** Without PD: the feature level at which the cluster may begin. */
+export const FIRST_LEVEL_KEY = `${LOCAL}j`;
 /** Present while the cluster is being restored. */
 export const RESTORE_GATE_KEY = `${LOCAL}b`;
 /** Present once the store has raised counters because it started from copied files. */

@@ -183,14 +183,18 @@ describe("a region that holds a keyspace", () => {
     assert.equal(await get(await open(before)), "one@2");
   });
 
-  it("splits only once the keyspace is deleted, which leaves no row, no size and no replica", async () => {
+  it("splits only once the keyspace is deleted, which leaves only its revision, no size and no replica", async () => {
     const subject = await withValue("one");
     const { env, kv, engine, region, internal } = subject;
     const split = () => settled(env, region.split(bytes(`${start}n`), 900, [901]));
     assert.match((await refused(split(), "OPERATION_REFUSED")).message, /holds the keyspace a/);
     assert.equal(internal.size.keys, 2);
     await manage(subject, { action: KeyspaceAction.KEYSPACE_DELETE });
-    assert.deepEqual(await settled(env, kv.iterate(namespaceRange(KEYSPACES, start, end)).next(1)), []);
+    const rows = await settled(env, kv.iterate(namespaceRange(KEYSPACES, start, end)).next(2));
+    assert.deepEqual(
+      rows.map(({ key }) => key),
+      [`${KEYSPACES}${start}f`],
+    );
     assert.deepEqual([internal.size.keys, internal.size.bytes], [0, 0]);
     await split();
     assert.equal(engine.keyspaces.all.replicaOf(NAME), undefined);
@@ -219,6 +223,6 @@ describe("a region that holds a keyspace", () => {
     await manage(subject, { action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings: { historyMs } });
     for (const value of ["one", "two", "three"]) await put(subject, value);
     await subject.env.time.advance(historyMs / 2);
-    assert.equal(await get(subject, 2), "one@2");
+    assert.equal(await get(subject, 6), "one@6");
   });
 });

@@ -32,7 +32,11 @@ export function checkKeyspace({
   incarnations,
   indeterminate,
 }: Pick<KeyspaceHistory, "name" | "incarnations" | "indeterminate">): string | undefined {
+  let former = 1;
   for (const recorded of incarnations.values()) {
+    if (former > 1 && recorded.firstRevision <= former + 1)
+      return `keyspace ${name} begins again at revision ${recorded.firstRevision}, after ${former}`;
+    former = recorded.newest;
     const [problem] = findProblems(recorded, indeterminate);
     if (problem !== undefined) return `keyspace ${name}, life ${recorded.incarnation}: ${problem}`;
   }
@@ -57,7 +61,7 @@ function* findProblems(recorded: IncarnationHistory, indeterminate: readonly Sen
     if (outlives) yield `lease ${id} has keys after its revocation at ${revokedAt}`;
   }
   const matches = new Map<SentRequest, number>();
-  for (let revision = 2; revision <= loggedRevision; revision++) {
+  for (let revision = recorded.firstRevision + 1; revision <= loggedRevision; revision++) {
     if (claimed.has(revision) || isEndOfLease(replay, revision)) continue;
     if (!matchRequest(replay, revision, { indeterminate, matches, tried: new Set() }))
       yield `nobody has asked for revision ${revision}, or not twice: ${brief(replay.changes[revision])}`;

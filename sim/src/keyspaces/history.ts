@@ -53,6 +53,8 @@ export class IncarnationHistory {
   readonly leases = new Map<number, LeaseRecord>();
   /** The highest compaction that was sent, and that was acknowledged. */
   readonly compacted = { asked: 0, acknowledged: 0 };
+  /** The revision at which it was created, once its recorder knows. It is above those of its predecessor. */
+  firstRevision = 1;
   isDeleted = false;
 
   constructor(incarnation: number) {
@@ -64,7 +66,7 @@ export class IncarnationHistory {
   }
 
   get loggedRevision(): number {
-    return this.eventLog.at(-1)?.kv.modRevision ?? 1;
+    return this.eventLog.at(-1)?.kv.modRevision ?? this.firstRevision;
   }
 }
 

@@ -120,9 +120,15 @@ export class Watcher {
       this.#recorded = recorded;
       rpc.cancel();
     } else if (canceled) {
-      if (this.#isRecorder || compactRevision <= from || compactRevision > recorded.compacted.asked)
+      // A keyspace that follows a deleted one begins compacted.
+      const isBeforeFirst = recorded.incarnation > 0 && from === 1;
+      if (isBeforeFirst && this.#isRecorder) recorded.firstRevision = compactRevision;
+      if (
+        compactRevision <= from ||
+        (!isBeforeFirst && (this.#isRecorder || compactRevision > recorded.compacted.asked))
+      )
         this.#fail(`from ${from} is cancelled, with a compaction at ${compactRevision}`);
-      this.#next.set(recorded, random.pick([0, compactRevision]));
+      this.#next.set(recorded, this.#isRecorder ? compactRevision : random.pick([0, compactRevision]));
       count("watchCompacted");
       rpc.cancel();
     } else if (created) this.#next.set(recorded, from === 0 ? revision + 1 : from);

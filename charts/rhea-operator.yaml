@@ -2878,8 +2878,9 @@ spec:
                   issuerRef:
                     description: IssuerRef names the cert-manager issuer from which
                       the operator requests all certificates, so that it holds no
-                      CA's key. Whoever may request a rhea:// URI from that issuer
-                      is an administrator. Changes need no restart.
+                      CA's key. Only certificates that the operator has requested
+                      are accepted, so the issuer may also sign for others. Changes
+                      need no restart.
                     properties:
                       group:
                         description: API group of the issuer. Defaults to cert-manager.io.
@@ -3006,8 +3007,9 @@ spec:
                       description: Other namespaces in which the operator keeps a
                         copy of the user's Secret up to date. Each must have an empty
                         Secret of the same name, whose annotation rheakv.io/copy-from
-                        is this cluster's NAMESPACE/NAME. Removing a namespace does
-                        not revoke its copy.
+                        is this cluster's NAMESPACE/NAME. Removing a namespace gives
+                        the user a new certificate, and revokes the earlier ones within
+                        three minutes.
                       items:
                         maxLength: 63
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -4882,4 +4884,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: faba289de85c424db8858ff18b59125ac551789e3a8f0a4761ff5494499d4005
+# checksum: 9fe2ec254c62cdef447096b0cf9d19b9b70d0bd66f5a67948dc42b4f93672f3e

@@ -1037,7 +1037,7 @@ spec:
                       description: Encrypts traffic and requires a certificate on all ports except the status ports. Immutable. Defaults to true.
                       type: boolean
                     issuerRef:
-                      description: IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Whoever may request a rhea:// URI from that issuer is an administrator. Changes need no restart.
+                      description: IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Only certificates that the operator has requested are accepted, so the issuer may also sign for others. Changes need no restart.
                       type: object
                       required: [name]
                       properties:
@@ -1109,7 +1109,7 @@ spec:
                         format: date-time
                         maxLength: 40
                       secretNamespaces:
-                        description: Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy.
+                        description: Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace gives the user a new certificate, and revokes the earlier ones within three minutes.
                         type: array
                         x-kubernetes-list-type: set
                         maxItems: 16

@@ -313,7 +313,7 @@ export interface PauseSpec {
   readonly reason?: string;
 }
 
-/** IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Whoever may request a rhea:// URI from that issuer is an administrator. Changes need no restart. */
+/** IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Only certificates that the operator has requested are accepted, so the issuer may also sign for others. Changes need no restart. */
 export interface IssuerRef {
   /** Name of the issuer. */
   readonly name: string;
@@ -327,7 +327,7 @@ export interface IssuerRef {
 export interface TlsSpec {
   /** Encrypts traffic and requires a certificate on all ports except the status ports. Immutable. Defaults to true. */
   readonly enabled?: boolean;
-  /** IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Whoever may request a rhea:// URI from that issuer is an administrator. Changes need no restart. */
+  /** IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Only certificates that the operator has requested are accepted, so the issuer may also sign for others. Changes need no restart. */
   readonly issuerRef?: IssuerRef;
   /** Type of the keys in new requests to issuerRef, ECDSA with P-256 or RSA with 2,048 bits. Defaults to ECDSA. */
   readonly keyAlgorithm?: "ECDSA" | "RSA";
@@ -365,7 +365,7 @@ export interface UserSpec {
   readonly weight?: number;
   /** Revokes the user's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in its Secret. Set it to the current time. Removing it does not undo the revocation. */
   readonly revokeCertificatesBefore?: string;
-  /** Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy. */
+  /** Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace gives the user a new certificate, and revokes the earlier ones within three minutes. */
   readonly secretNamespaces?: readonly string[];
   /** ServiceAccounts whose tokens log in to the gateway as this user. The token's audience must be rheakv.io/NAMESPACE/NAME of this cluster. A ServiceAccount can belong to only one user. */
   readonly serviceAccounts?: readonly ServiceAccountRef[];
@@ -3026,7 +3026,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "boolean"
             },
             "issuerRef": {
-              "description": "IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Whoever may request a rhea:// URI from that issuer is an administrator. Changes need no restart.",
+              "description": "IssuerRef names the cert-manager issuer from which the operator requests all certificates, so that it holds no CA's key. Only certificates that the operator has requested are accepted, so the issuer may also sign for others. Changes need no restart.",
               "type": "object",
               "required": [
                 "name"
@@ -3123,7 +3123,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "maxLength": 40
               },
               "secretNamespaces": {
-                "description": "Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy.",
+                "description": "Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace gives the user a new certificate, and revokes the earlier ones within three minutes.",
                 "type": "array",
                 "x-kubernetes-list-type": "set",
                 "maxItems": 16,

@@ -108,9 +108,9 @@ describe("a revoked certificate", function () {
 
   const rheactl = (tls: TlsFiles, line: string) => launch(PROGRAMS.rheactl, cluster.rheactlArgs(tls, line));
 
-  async function startGateway(): Promise<void> {
+  async function startGateway(target = ["--pd", cluster.address(PD)]): Promise<void> {
     gateway = launch(PROGRAMS.gateway, [
-      ...["--pd", cluster.address(PD), "--cluster-id", String(CLUSTER_ID), "--address", "127.0.0.1:0"],
+      ...[...target, "--cluster-id", String(CLUSTER_ID), "--address", "127.0.0.1:0"],
       ...tlsFlags(await cluster.certificate("gateway", "gateway")),
       ...["--users-dir", at(), "--heartbeat-ms=100"],
     ]);
@@ -215,6 +215,31 @@ describe("a revoked certificate", function () {
     await until("a client reloads its files", () => app.containsKey("ada/1").catch(() => false), WAIT_MS);
     assert.equal(String(await bob.get("ada/1")), "v");
     assert.equal((await bob.admin.clusterInfo()).config?.revocations, null);
+  });
+
+  it("is refused by a gateway that knows only stores, and by a PD that has lost its disk", async () => {
+    await revoke();
+    install(fresh.ada, mounted("user-ada"));
+    const assertGatewayRefuses = async (target?: string[]) => {
+      await gateway.stop("SIGKILL");
+      await startGateway(target);
+      await until("the gateway serves", async () => (await httpGet(fresh.ada)).statusCode === 200, WAIT_MS);
+      assert.equal((await httpGet(old.ada)).statusCode, 403);
+    };
+    await kill([PD]);
+    await assertGatewayRefuses(["--stores", cluster.address("store-0")]);
+
+    rmSync(cluster.dataDir(PD), { recursive: true });
+    cluster.flags[PD] = ["--initial-state", "lost"];
+    await cluster.start([PD]);
+    await until("a store has reported", async () => (await root.admin.stores()).length > 0, WAIT_MS);
+    await assert.rejects(
+      callOnce(grpcNet({ tls: old.root }), cluster.address(PD), PdMethods.RebuildRecords, {}, WAIT_MS),
+      REVOKED,
+    );
+    await assertGatewayRefuses();
+    await until("the rebuild", async () => (await rheactl(fresh.root, "pd rebuild --yes").ended).code === 0, WAIT_MS);
+    assert.equal((await root.admin.clusterInfo()).config?.revocations?.list.length, 2);
   });
 
   it("stays refused after a restart, and after a restore of an earlier point onto empty disks @long", async () => {

@@ -2062,6 +2062,22 @@ export interface RevocationInit {
   readonly beforeMs?: number | undefined;
 }
 export declare const Revocation: MessageCodec<Revocation, RevocationInit>;
+export interface RevocationRequest {
+  clusterId: number;
+}
+export interface RevocationRequestInit {
+  readonly clusterId?: number | undefined;
+}
+export declare const RevocationRequest: MessageCodec<RevocationRequest, RevocationRequestInit>;
+export interface RevocationResponse {
+  beforeMs: number;
+  storeAddresses: string[];
+}
+export interface RevocationResponseInit {
+  readonly beforeMs?: number | undefined;
+  readonly storeAddresses?: readonly string[] | undefined;
+}
+export declare const RevocationResponse: MessageCodec<RevocationResponse, RevocationResponseInit>;
 export interface SetClusterConfigRequest {
   header: PdHeader | null;
   config: ClusterConfig | null;
@@ -2555,6 +2571,7 @@ export interface StoreToPd {
   timestampsEndMs: number;
   latency: StoreLatency | null;
   primaryCheck: PrimaryCheck;
+  revocations: Revocation[];
 }
 export interface StoreToPdInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -2572,6 +2589,7 @@ export interface StoreToPdInit {
   readonly timestampsEndMs?: number | undefined;
   readonly latency?: StoreLatencyInit | null | undefined;
   readonly primaryCheck?: PrimaryCheck | undefined;
+  readonly revocations?: readonly RevocationInit[] | undefined;
 }
 export declare const StoreToPd: MessageCodec<StoreToPd, StoreToPdInit>;
 export interface HotRange {

@@ -3726,6 +3726,43 @@ function writeRevocation({ role: $role, name: $name, beforeMs: $beforeMs }, w = 
 }
 export const Revocation = { encode: writeRevocation, decode: (bytes) => readRevocation(readerOf(bytes)) };
 
+function readRevocationRequest(r) {
+  let $clusterId = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId };
+}
+function writeRevocationRequest({ clusterId: $clusterId }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  return w;
+}
+export const RevocationRequest = { encode: writeRevocationRequest, decode: (bytes) => readRevocationRequest(readerOf(bytes)) };
+
+function readRevocationResponse(r) {
+  let $beforeMs = 0;
+  let $storeAddresses = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $beforeMs = r.uint64(); break;
+      case 18: $storeAddresses.push(r.stringVerify()); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { beforeMs: $beforeMs, storeAddresses: $storeAddresses };
+}
+function writeRevocationResponse({ beforeMs: $beforeMs, storeAddresses: $storeAddresses }, w = new Writer()) {
+  if ($beforeMs != null && $beforeMs !== 0) w.uint32(8).uint64($beforeMs);
+  if ($storeAddresses != null) for (let i = 0; i < $storeAddresses.length; i++) w.uint32(18).string($storeAddresses[i]);
+  return w;
+}
+export const RevocationResponse = { encode: writeRevocationResponse, decode: (bytes) => readRevocationResponse(readerOf(bytes)) };
+
 function readSetClusterConfigRequest(r) {
   let $header = null;
   let $config = null;
@@ -4688,6 +4725,7 @@ function readStoreToPd(r) {
   let $timestampsEndMs = 0;
   let $latency = null;
   let $primaryCheck = 0;
+  let $revocations = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4706,12 +4744,13 @@ function readStoreToPd(r) {
       case 160: $timestampsEndMs = r.uint64(); break;
       case 170: { const end = r.enter(); $latency = readStoreLatency(r); r.leave(end); break; }
       case 176: $primaryCheck = r.int32(); break;
+      case 242: { const end = r.enter(); $revocations.push(readRevocation(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck, revocations: $revocations };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck, revocations: $revocations }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -4727,6 +4766,7 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   if ($latency != null) writeStoreLatency($latency, w.uint32(170).fork()).ldelim();
   if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(176).int32($primaryCheck);
+  if ($revocations != null) for (let i = 0; i < $revocations.length; i++) writeRevocation($revocations[i], w.uint32(242).fork()).ldelim();
   return w;
 }
 export const StoreToPd = { encode: writeStoreToPd, decode: (bytes) => readStoreToPd(readerOf(bytes)) };

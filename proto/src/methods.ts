@@ -86,6 +86,7 @@ function method<Req, ReqInit, Res, ResInit>(
 export const KvMethods = {
   Operations: method("/rhea.Kv/Operations", "stream", pb.KvRequests, pb.KvResponses, [...USERS, ...STORES]),
   Routes: method("/rhea.Kv/Routes", "unary", pb.StoreRoutesRequest, pb.StoreRoutesResponse, [...USERS, ...STORES]),
+  Revocation: method("/rhea.Kv/Revocation", "unary", pb.RevocationRequest, pb.RevocationResponse, USERS),
   Reclaim: method("/rhea.Kv/Reclaim", "unary", pb.ReclaimRequest, pb.ReclaimResponse, ADMINS),
   Kept: method("/rhea.Kv/Kept", "unary", pb.KeptRequest, pb.KeptResponse, ADMINS),
   KeptRows: method("/rhea.Kv/KeptRows", "stream", pb.KeptRowsRequest, pb.KeptRows, ADMINS),

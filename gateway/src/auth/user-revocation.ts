@@ -1,36 +1,36 @@
 /**
- * Checks one user's client certificates against PD's revocations. The stores cannot, because they see only the
+ * Checks one user's client certificates against the cluster's revocations. The stores cannot, because they see only the
  * gateway's own certificate of that user.
  */
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { issuedAtMs } from "@rhea/rpc";
+import type { RevocationSource } from "./revocation-source.js";
 
 const POLL_MS = 2_000;
 
 export class UserRevocation {
-  readonly #admin: Admin;
+  readonly #source: RevocationSource;
   readonly #ownCertFile: string;
   readonly #timer = setInterval(() => this.#poll(), POLL_MS).unref();
   /**
-   * Certificates whose validity began before this Unix time are revoked. Undefined until PD has answered. It never
-   * decreases, and stays in force while PD is unreachable.
+   * Certificates whose validity began before this Unix time are revoked. Undefined until the cluster has answered. It
+   * never decreases, and stays in force while the cluster is unreachable.
    */
   #beforeMs: number | undefined;
-  /** PD has refused the gateway's own certificate since, so that answer is outdated. */
+  /** The cluster has refused the gateway's own certificate since, so that answer is outdated. */
   #isRefused = false;
   #lookup: Promise<number> | undefined;
 
-  /** `admin` calls with the certificate in `ownCertFile`. */
-  constructor(admin: Admin, ownCertFile: string) {
-    this.#admin = admin;
+  /** `source` calls with the certificate in `ownCertFile`. */
+  constructor(source: RevocationSource, ownCertFile: string) {
+    this.#source = source;
     this.#ownCertFile = ownCertFile;
     this.#poll();
   }
 
-  /** Rejects if only PD can tell, and does not answer. */
+  /** Rejects if only the cluster can tell, and does not answer. */
   async revokes(notBeforeMs: number): Promise<boolean> {
     if (this.#isRefused) return notBeforeMs < (await this.#lookUp());
     if (this.#beforeMs !== undefined) return notBeforeMs < this.#beforeMs;
@@ -41,6 +41,7 @@ export class UserRevocation {
 
   close(): void {
     clearInterval(this.#timer);
+    this.#source.close();
   }
 
   #poll(): void {
@@ -50,12 +51,11 @@ export class UserRevocation {
   }
 
   #lookUp(): Promise<number> {
-    this.#lookup ??= this.#admin
-      .clusterInfo({ timeoutMs: POLL_MS })
-      // PD shows a user only its own entry.
-      .then(({ config }) => {
+    this.#lookup ??= this.#source
+      .beforeMs()
+      .then((beforeMs) => {
         this.#isRefused = false;
-        this.#beforeMs = Math.max(this.#beforeMs ?? 0, config?.revocations?.list[0]?.beforeMs ?? 0);
+        this.#beforeMs = Math.max(this.#beforeMs ?? 0, beforeMs);
         return this.#beforeMs;
       })
       .finally(() => (this.#lookup = undefined));

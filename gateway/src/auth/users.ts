@@ -8,12 +8,13 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ConnectOptions } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { RheaError, callerUri, type Logger } from "@rhea/common";
-import { TlsSource } from "@rhea/rpc";
+import { RheaError, callerUri, type Logger, type TlsFiles } from "@rhea/common";
+import { TlsSource, grpcNet } from "@rhea/rpc";
 import { Type, type Static } from "@sinclair/typebox";
 import { Ajv } from "ajv";
 import { Problem } from "../http/problem.js";
 import type { Login } from "./authenticator.js";
+import { RevocationSource } from "./revocation-source.js";
 import { UserRevocation } from "./user-revocation.js";
 import { MAX_LOGIN_CHECK_MS } from "./config.js";
 
@@ -49,7 +50,6 @@ export class Users {
     this.#directory = directory;
     this.#target = target;
     this.#load();
-    if (target.pd?.length === 0) logger.log("warn", "revoked client certificates are not detected without --pd");
     let warning = "";
     this.#timer = setInterval(() => {
       try {
@@ -97,9 +97,7 @@ export class Users {
   /** Like {@link Users.login}, for a certificate that is valid from `notBeforeMs`. Refuses a revoked one. */
   async loginByCertificate(user: string, notBeforeMs: number): Promise<Login> {
     const login = await this.login(user);
-    if (this.#target.pd?.length === 0) return login;
-    const revocation =
-      this.#revocations.get(user) ?? new UserRevocation(login.kv.admin, join(this.#directory, `user-${user}.crt`));
+    const revocation = this.#revocations.get(user) ?? this.#watchRevocation(login);
     this.#revocations.set(user, revocation);
     if (!(await revocation.revokes(notBeforeMs))) return login;
     throw new Problem("PERMISSION_DENIED", `this certificate of ${user} is revoked: read its Secret again`, {
@@ -123,9 +121,19 @@ export class Users {
     await this.#closeRemoved();
   }
 
-  async #open(user: string): Promise<Login> {
+  #filesOf(user: string): TlsFiles {
     const path = (file: string) => join(this.#directory, file);
-    const tls = { caFile: path("ca.crt"), certFile: path(`user-${user}.crt`), keyFile: path(`user-${user}.key`) };
+    return { caFile: path("ca.crt"), certFile: path(`user-${user}.crt`), keyFile: path(`user-${user}.key`) };
+  }
+
+  #watchRevocation({ user, kv }: Login): UserRevocation {
+    const { pd = [], stores = [], clusterId } = this.#target;
+    const [tls, admin] = [this.#filesOf(user), pd.length === 0 ? undefined : kv.admin];
+    return new UserRevocation(new RevocationSource({ admin, net: grpcNet({ tls }), stores, clusterId }), tls.certFile);
+  }
+
+  async #open(user: string): Promise<Login> {
+    const tls = this.#filesOf(user);
     const { owner } = new TlsSource(tls, {}).material;
     const expected = callerUri({ clusterId: this.#target.clusterId, role: "client", name: user });
     // An administrator's certificate in this place would give the user every key.

@@ -1,7 +1,7 @@
 /** Changes the cluster's settings and pinned learners on PD's leader: persists them and pushes them to the stores. */
 import { TaskQueue } from "@rhea/common";
 import { CLUSTER_SETTINGS, RevocationList } from "@rhea/proto";
-import type { ClusterConfig, StoreLearnersInit } from "@rhea/proto";
+import type { ClusterConfig, Revocation, StoreLearnersInit } from "@rhea/proto";
 import {
   mergeSettings,
   mergeUpdates,
@@ -43,6 +43,12 @@ export class ConfigManager {
   /** Changes settings durably. Throws INVALID_ARGUMENT for values out of range. */
   update(update: ClusterConfig): Promise<void> {
     return this.#changeConfig((earlier) => mergeUpdates(earlier, update));
+  }
+
+  /** Takes the revocations that a store has kept. It writes nothing if they are all known. */
+  async addRevocations(list: readonly Revocation[]): Promise<void> {
+    if (this.revocations.with(list) === this.revocations) return;
+    await this.#changeConfig((earlier) => ({ ...earlier, revocations: { list: this.revocations.with(list).entries } }));
   }
 
   /**

@@ -45,8 +45,7 @@ export function serveHeartbeats(
     if (!isOpen()) return;
     requireOwnName(stream.caller, identityOf(first));
     const coordinator = (serving = leading(clusterId));
-    // PD's timestamp bound may be stale, so the store's is applied first: once a store is connected, PD issues more.
-    if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
+    await takeKeptState(coordinator, first);
     if (coordinator.loss.isLost) {
       if (!mayBegin(coordinator)) return;
       // It registered before the loss was detected, so it sent no rebuild report: make it reconnect.
@@ -88,6 +87,12 @@ export function serveHeartbeats(
       admitted?.onClose();
     },
   });
+}
+
+/** PD's timestamp bound and revocations may be stale or lost, so the store's are applied before it is admitted. */
+async function takeKeptState({ timestamps, config }: Coordinator, first: StoreToPd): Promise<void> {
+  if (first.timestampsEndMs > 0) await timestamps.raiseTo(first.timestampsEndMs);
+  await config.addRevocations(first.revocations);
 }
 
 function refuse(stream: RpcStream<StoreToPd, PdToStoreInit>, thrown: unknown): void {

@@ -79,6 +79,7 @@ export const METHOD_RULES: ReadonlyMap<string, Rule<unknown>> = new Map([
     // StreamAudit records each operation.
     Operations: () => undefined,
     Routes: READ,
+    Revocation: READ,
     Reclaim: ({ start }) => (start ? {} : undefined),
     Kept: ({ id, drop, keepMs }) => (id === 0 ? undefined : { details: { id, drop, keepMs } }),
     // auditedNet records it when the stream opens.

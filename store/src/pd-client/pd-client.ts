@@ -36,6 +36,7 @@ import type { LearnerCache } from "./learner-cache.js";
 import type { PdChannel } from "./pd-channel.js";
 import { RegionReports } from "./region-reports.js";
 import { joinCluster } from "./registration.js";
+import type { RevocationCache } from "./revocation-cache.js";
 import { StepExecutor } from "./step-executor.js";
 import type { TimestampCache } from "./timestamp-cache.js";
 
@@ -46,6 +47,7 @@ export interface PdClientOptions {
   readonly addresses: AddressCache;
   readonly learners: LearnerCache;
   readonly timestamps: TimestampCache;
+  readonly revocations: Pick<RevocationCache, "list">;
   readonly clusterId: number;
   /** This store as PD lists it. */
   readonly store: StoreInit;
@@ -197,7 +199,7 @@ export class PdClient {
    * known here.
    */
   #serve(pdHasMetadata: boolean): Promise<void> {
-    const { pd, store, addresses, learners, timestamps, engine } = this.#options;
+    const { pd, store, addresses, learners, timestamps, revocations, engine } = this.#options;
     const stream = pd.heartbeats();
     this.#stream = stream;
     return new Promise((_resolve, reject) => {
@@ -229,7 +231,8 @@ export class PdClient {
             learners: learners.settings ?? null,
           };
       const { primaryCheck } = engine.restoreGate;
-      this.#send({ store, primaryCheck, timestampsEndMs: timestamps.endMs, ...this.#fullRound(), ...cachedMetadata });
+      const kept = { timestampsEndMs: timestamps.endMs, revocations: revocations.list.entries };
+      this.#send({ store, primaryCheck, ...kept, ...this.#fullRound(), ...cachedMetadata });
       void this.#sendStats();
       this.#nextRound();
     });

@@ -1,4 +1,4 @@
-/** Keeps PD's certificate revocations on disk, so that they hold after a restart while PD is down. */
+/** Keeps PD's certificate revocations on disk, so that they hold while PD is down, and after it has lost its data. */
 import type { Caller, Disk, Logger } from "@rhea/common";
 import { RevocationList, type Revocation } from "@rhea/proto";
 import { CacheFile } from "./cache-file.js";
@@ -16,6 +16,10 @@ export class RevocationCache {
   }
 
   readonly isRevoked = (caller: Caller): boolean => this.#list.revokes(caller);
+
+  get list(): RevocationList {
+    return this.#list;
+  }
 
   /** Never removes one, because a PD that has lost its metadata knows fewer. */
   add(entries: readonly Revocation[]): void {

@@ -42,6 +42,7 @@ import { TimestampCache } from "../pd-client/timestamp-cache.js";
 import { watchUsedSize } from "../pd-client/used-size.js";
 import { UserCache } from "../pd-client/user-cache.js";
 import { readMarker } from "../recovery/marker.js";
+import { addRevocationService } from "../service/revocation-service.js";
 import { ISOLATED, openRecoveryPort } from "./recovery-port.js";
 import { RecoveryService } from "../recovery/recovery-service.js";
 import { directoriesOf, type StoreConfig } from "./config.js";
@@ -370,9 +371,10 @@ async function openPorts(
   config: StoreConfig,
   { env, fakePd, statusAddress, openEtcdPort, hasOnePort }: StoreDependencies,
   claimed: Claimed,
-  { engine, recovery, revocations }: Pick<RunningStore, "engine" | "recovery" | "revocations">,
+  parts: Pick<RunningStore, "engine" | "recovery" | "identity"> & Caches,
   latency: LatencyMonitor,
 ) {
+  const { engine, recovery, revocations } = parts;
   const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
   const ports = await openMemberPorts(
     { ...config, raftAddress: config.raftAddress ?? listed },
@@ -384,6 +386,7 @@ async function openPorts(
         engine.addServices(server);
         recovery.addTo(server);
         latency.addService(server);
+        addRevocationService(server, parts);
       },
     },
   );
@@ -446,7 +449,7 @@ function createPdClient(
     if (clusterConfig.users !== null) users.update(clusterConfig.users.list);
   };
   const listeners = { onConfig, onSlowCause, onJoinFailed, onRefused: onFatal };
-  const client = new PdClient({ ...options, ...listeners, env, addresses, learners, timestamps, measure });
+  const client = new PdClient({ ...options, ...listeners, env, addresses, learners, timestamps, revocations, measure });
   latency.start((measured) => client.reportLatency(measured));
   return client;
 }

@@ -2567,6 +2567,7 @@ export interface StoreToPd {
   featureLevel: number;
   hasHistory: boolean;
   learners: StoreLearners | null;
+  isRestoring: boolean;
   hotRanges: HotRange[];
   timestampsEndMs: number;
   latency: StoreLatency | null;
@@ -2585,6 +2586,7 @@ export interface StoreToPdInit {
   readonly featureLevel?: number | undefined;
   readonly hasHistory?: boolean | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
+  readonly isRestoring?: boolean | undefined;
   readonly hotRanges?: readonly HotRangeInit[] | undefined;
   readonly timestampsEndMs?: number | undefined;
   readonly latency?: StoreLatencyInit | null | undefined;

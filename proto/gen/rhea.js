@@ -4721,6 +4721,7 @@ function readStoreToPd(r) {
   let $featureLevel = 0;
   let $hasHistory = false;
   let $learners = null;
+  let $isRestoring = false;
   let $hotRanges = [];
   let $timestampsEndMs = 0;
   let $latency = null;
@@ -4740,6 +4741,7 @@ function readStoreToPd(r) {
       case 72: $featureLevel = r.uint32(); break;
       case 80: $hasHistory = r.bool(); break;
       case 90: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
+      case 96: $isRestoring = r.bool(); break;
       case 146: { const end = r.enter(); $hotRanges.push(readHotRange(r)); r.leave(end); break; }
       case 160: $timestampsEndMs = r.uint64(); break;
       case 170: { const end = r.enter(); $latency = readStoreLatency(r); r.leave(end); break; }
@@ -4748,9 +4750,9 @@ function readStoreToPd(r) {
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck, revocations: $revocations };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, isRestoring: $isRestoring, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck, revocations: $revocations };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck, revocations: $revocations }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, isRestoring: $isRestoring, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency, primaryCheck: $primaryCheck, revocations: $revocations }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -4762,6 +4764,7 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(72).uint32($featureLevel);
   if ($hasHistory != null && $hasHistory !== false) w.uint32(80).bool($hasHistory);
   if ($learners != null) writeStoreLearners($learners, w.uint32(90).fork()).ldelim();
+  if ($isRestoring != null && $isRestoring !== false) w.uint32(96).bool($isRestoring);
   if ($hotRanges != null) for (let i = 0; i < $hotRanges.length; i++) writeHotRange($hotRanges[i], w.uint32(146).fork()).ldelim();
   if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   if ($latency != null) writeStoreLatency($latency, w.uint32(170).fork()).ldelim();

@@ -17,7 +17,7 @@ export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "me
 /**
  * `closed`: a new cluster waits for its first data. `manual`: a user's `rheactl restore` has closed a cluster that was
  * open, and the operator must not interfere. `unknown`: the cluster may have started closed, and PD has not said yet.
- * `incomplete`: the gate opened before the restore finished, for example because PD was rebuilt. `standby`: the
+ * `incomplete`: the gate opened before the restore finished, for example because it was aborted. `standby`: the
  * backup agent has closed it, or is about to take it over from a new cluster, and only the agent may open it.
  * `drill`: the agent has opened a standby for clients, and nothing may back it up.
  */

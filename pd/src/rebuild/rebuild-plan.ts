@@ -56,6 +56,8 @@ export interface RebuildPlan {
   readonly nextId: number;
   /** The cluster has had a region, though nobody may lead one now, or all that held one are unreachable. */
   readonly wasBootstrapped: boolean;
+  /** Most stores were closed for a restore, so the data may be partial. A single one may have missed its end. */
+  readonly isRestoring?: boolean;
   /** Voters that most regions have; 0: no region is known. */
   readonly replicas: number;
   /** The `learners` setting, as the stores last received it. */
@@ -98,6 +100,7 @@ export function planRebuild(
     ],
     nextId: wasBootstrapped ? Math.max(highestId(storeReports, stores), nextId) + ID_MARGIN : nextId,
     wasBootstrapped,
+    isRestoring: trustedReports.filter(({ isRestoring }) => isRestoring).length > trustedReports.length / 2,
     replicas: usualReplicas(chosen.regions),
     learners: Math.max(0, ...learnerSettings.map(({ perRegion }) => perRegion)),
     pins: new Map(learnerSettings.map((learners) => [learners.storeId, pinsFromProto(learners)])),

@@ -29,6 +29,8 @@ export interface StoreReport {
   readonly featureLevel: number;
   /** It holds or ever held a region. */
   readonly hasHistory: boolean;
+  /** PD had closed the cluster for a restore, as far as the store knows. */
+  readonly isRestoring?: boolean;
   /** The learner settings that it last received from PD; absent: not reported. */
   readonly learners?: StoreLearners;
 }
@@ -47,6 +49,7 @@ interface Reporter extends StoreReport {
   knownStores: readonly StoreIdentity[];
   featureLevel: number;
   hasHistory: boolean;
+  isRestoring?: boolean;
   learners?: StoreLearners;
 }
 
@@ -85,6 +88,7 @@ export class StoreReports {
     }
     reporter.featureLevel = Math.max(reporter.featureLevel, message.featureLevel);
     reporter.hasHistory ||= message.hasHistory || message.heldPeers.length > 0;
+    if (message.isRestoring) reporter.isRestoring = true;
     if (message.learners !== null) reporter.learners = message.learners;
     if (message.knownStores.length > 0) reporter.knownStores = message.knownStores.map(identityFromProto);
     for (const { region, mergingWith } of message.regions) {

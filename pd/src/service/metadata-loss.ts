@@ -257,7 +257,8 @@ export class MetadataLoss {
     for (const [storeId, ranges] of plan.pins) await records.savePins(storeId, ranges);
     // Also without any region leader, since stores may need PD before they serve. This overwrites a bootstrap made
     // since the loss. A null first region marks the metadata as rebuilt.
-    if (wasBootstrapped) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs });
+    const restore = plan.isRestoring === true ? { backup: "", since: nowMs, atBootstrap: false } : null;
+    if (wasBootstrapped) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs, restore });
     await records.saveFeatureLevel(Math.max(plan.featureLevel, featureLevel()));
     const state = { ...this.#state, rebuiltAt: nowMs };
     await records.saveLoss(state);

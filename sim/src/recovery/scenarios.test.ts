@@ -20,7 +20,7 @@ async function start() {
     split: () =>
       cluster.finish(cluster.admin.addOperation({ kind: "split", regionId: regionIds()[0]!, splitKey: "m" })),
     recover: () => cluster.finish(cluster.admin.recover({ lost: cluster.lost.map(({ node }) => node) })),
-    async checkData() {
+    checkData: async () => {
       assert.deepEqual((await cluster.finish(client.multiGet(["a", "z"]))).map(String), ["1", "2"]);
       await cluster.finish(Promise.all([client.put("b", ""), client.put("y", "")]));
     },
@@ -208,6 +208,19 @@ describe("a forced recovery", () => {
     await rollBack(cluster, cluster.stores[2]!, () => client.put("k", ""));
     const { isNeeded, regions, stores } = await recover();
     assert.deepEqual([isNeeded, regions, stores.map(({ state }) => state).sort()], [false, [], ["stale", "up", "up"]]);
+  });
+
+  it("leaves a half-restored cluster closed when PD is rebuilt @slow", async () => {
+    const { cluster, client, checkData } = await start();
+    await cluster.finish(cluster.admin.beginRestore("point"));
+    await cluster.advance(2_000);
+    cluster.replacePd();
+    await cluster.advance(10_000);
+    await cluster.finish(cluster.admin.rebuildRecords({ preview: false }));
+    await cluster.advance(5_000);
+    await assert.rejects(cluster.finish(client.get("a", { timeoutMs: 2_000 })), /being restored/);
+    await cluster.finish(cluster.admin.endRestore("", { force: true }));
+    await checkData();
   });
 
   it("refuses a plan that has grown since it was confirmed @slow", async () => {

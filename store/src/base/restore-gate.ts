@@ -33,6 +33,10 @@ export class RestoreGate {
     return this.#isClosed || this.awaitsCheck || this.isRaisingCounters;
   }
 
+  get isClosedByPd(): boolean {
+    return this.#isClosed;
+  }
+
   get isRaisingCounters(): boolean {
     return this.copies?.isRaising === true;
   }

@@ -229,6 +229,8 @@ export class PdClient {
             featureLevel: engine.featureLevel,
             hasHistory: engine.hasHistory(),
             learners: learners.settings ?? null,
+            // A standby's agent closes the gate again by itself.
+            isRestoring: engine.restoreGate.isClosedByPd && !engine.isFenced,
           };
       const { primaryCheck } = engine.restoreGate;
       const kept = { timestampsEndMs: timestamps.endMs, revocations: revocations.list.entries };

@@ -2,6 +2,7 @@
  * Caller identity and role-based authorization. The identity is a URI in the certificate's SANs:
  * `rhea://<cluster id>/<role>/<name>`.
  */
+import { splitAddress } from "./address.js";
 import { RheaError } from "./errors.js";
 
 /** An authenticated process or user. */
@@ -98,6 +99,6 @@ export function requireOwnName(
   const refuse = (what: string) =>
     new RheaError("PERMISSION_DENIED", `${describe(caller)} may not speak for ${what}: its certificate names another`);
   if (caller.name !== name) throw refuse(name);
-  for (const host of [address, raftAddress].map((one) => one.replace(/^\[|\]?:\d+$/g, "")))
+  for (const { host } of [address, raftAddress].map(splitAddress))
     if (host !== "" && caller.servesAt?.(host) === false) throw refuse(`the host ${host}`);
 }

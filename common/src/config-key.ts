@@ -1,4 +1,5 @@
 /** One key of a process's configuration: its type, and how a given value is checked and converted. */
+import { splitAddress } from "./address.js";
 import { parseDuration, parseSize, type ParsedAmount } from "./input/units.js";
 
 /** Type, default and bounds of one key. */
@@ -28,8 +29,7 @@ export type ConfigValue = number | string | boolean | readonly string[] | Readon
 /** What a `format` accepts, and its description. */
 const FORMATS = {
   address: {
-    accepts: (text: string) =>
-      /^[^\s,]+:\d{1,5}$/.test(text) && Number(text.slice(text.lastIndexOf(":") + 1)) <= 65_535,
+    accepts: (text: string) => /^[^\s,]+:\d{1,5}$/.test(text) && splitAddress(text).port <= 65_535,
     description: "host:port",
   },
   name: {

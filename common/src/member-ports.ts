@@ -2,6 +2,7 @@
  * Opens the two ports of a store or PD member: the client port, and the peer port for raft and membership, which a
  * firewall can close to clients.
  */
+import { splitAddress, withPort } from "./address.js";
 import type { ConfigOf } from "./config.js";
 import { RheaError } from "./errors.js";
 import type { Logger } from "./logger.js";
@@ -113,8 +114,9 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
       const raft = await (config.raftAddress === undefined
         ? listenOnDefaultPeerPort(peers, bound, services.logger)
         : peers.listen(config.raftAddress));
-      const isOwnHost = hostOf(raft) !== hostOf(bound) && !["0.0.0.0", "[::]"].includes(hostOf(raft));
-      raftAddress = config.advertiseRaftAddress ?? (isOwnHost ? raft : `${hostOf(address)}:${portOf(raft)}`);
+      const { host, port } = splitAddress(raft);
+      const isOwnHost = ![splitAddress(bound).host, "0.0.0.0", "::"].includes(host);
+      raftAddress = config.advertiseRaftAddress ?? (isOwnHost ? raft : withPort(address, port));
     }
     return { bound, advertised: { address, raftAddress }, trustGuests: (all) => clients.trustGuests?.(all), close };
   } catch (error) {
@@ -123,18 +125,15 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
   }
 }
 
-const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
-const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(":") + 1));
-
 async function listenOnDefaultPeerPort(server: RpcServer, bound: string, logger: Logger): Promise<string> {
-  const port = portOf(bound) + RAFT_PORT_OFFSET;
+  const port = splitAddress(bound).port + RAFT_PORT_OFFSET;
   try {
-    return await server.listen(`${hostOf(bound)}:${port > 65_535 ? 0 : port}`);
+    return await server.listen(withPort(bound, port > 65_535 ? 0 : port));
   } catch (error) {
     logger.log("warn", "raft is using a free port: set raftAddress for a fixed one", {
       why: RheaError.from(error).message,
     });
-    return server.listen(`${hostOf(bound)}:0`);
+    return server.listen(withPort(bound, 0));
   }
 }
 

@@ -3,7 +3,7 @@
  * is a static list of stores and regions that replaces the placement driver.
  */
 import type { ConnectOptions } from "@rhea/client";
-import { RheaError, crc32, isLoopbackAddress, tlsFiles, type TlsFiles } from "@rhea/common";
+import { RheaError, crc32, isLoopbackAddress, joinAddress, tlsFiles, type TlsFiles } from "@rhea/common";
 import { STORE_CONFIG, type FakePd, type InitialRegion, type StoreConfig } from "@rhea/store";
 import type { Settings } from "./options.js";
 
@@ -200,7 +200,7 @@ function ownAddress(settings: Settings): string | undefined {
   const { "storeEngineOptions.serverAddress.ip": ip, "storeEngineOptions.serverAddress.port": port } = settings;
   if (port === undefined) return ip === undefined ? undefined : refuse("serverAddress has an ip but no port");
   const host = (ip ?? "127.0.0.1").toLowerCase();
-  const address = `${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${port}`;
+  const address = joinAddress(host, port);
   return ADDRESS.test(address) ? address : refuse(`serverAddress.ip "${host}" is no host name or IP address`);
 }
 

@@ -8,7 +8,7 @@ import { resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { MAX_INTERVAL_MS, SiteAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
-import { RheaError, type Logger } from "@rhea/common";
+import { RheaError, splitAddress, type Logger } from "@rhea/common";
 import { createLogger, withDualStack } from "@rhea/common/env-node";
 import { startStatusServer } from "@rhea/rpc";
 import { interruptible, optionalNumber, printText, type CommandContext } from "../commands/context.js";
@@ -158,7 +158,7 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
     verifyIntervalMs: optionalMs(flags.verifyInterval, "--verify-interval"),
     fullVerifyIntervalMs: optionalMs(flags.fullVerifyInterval, "--full-verify-interval"),
   };
-  if (statusListen !== undefined && !(Number(/:(\d+)$/.exec(statusListen)?.[1]) <= 65_535))
+  if (statusListen !== undefined && !(splitAddress(statusListen).port <= 65_535))
     throw new RheaError(
       "INVALID_ARGUMENT",
       `--status-listen: ${JSON.stringify(statusListen)} given, expected host:port`,

@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import type { PeerCertificate } from "node:tls";
 import { Client, credentials, type ChannelOptions, type Metadata } from "@grpc/grpc-js";
-import { RheaError } from "@rhea/common";
+import { RheaError, splitAddress } from "@rhea/common";
 import { checkServerIdentity } from "@rhea/rpc";
 import type { CommandContext } from "../commands/context.js";
 import { readFlagFile } from "./settings.js";
@@ -63,7 +63,7 @@ export function parseEndpoints(flag: string, urls: string, certificates: Certifi
     const [, scheme, address] = /^(?:(https?):\/\/)?([^/\s]+:\d+)\/?$/.exec(url) ?? [];
     if (address === undefined) throw invalid(flag, url, "expected http://host:port or https://host:port");
     if (scheme === "http" && hasFiles) throw invalid(flag, url, "certificates are given, so use https://");
-    const serverName = address.replace(/^\[|\]?:\d+$/g, "");
+    const serverName = splitAddress(address).host;
     return { flag, url, address, serverName, tls: scheme === "https" || hasFiles ? certificates : undefined };
   });
 }

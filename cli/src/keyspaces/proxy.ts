@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import type { Admin } from "@rhea/client";
-import { RheaError } from "@rhea/common";
+import { RheaError, splitAddress } from "@rhea/common";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import { interruptible, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
@@ -72,8 +72,8 @@ function pipeSockets(client: Socket, store: Socket | undefined, line: string): v
 }
 
 function hostAndPort(address: string): { host: string; port: number } | undefined {
-  const [, inBrackets, host = inBrackets, port] = /^(?:\[(.+)\]|([^:/]+)):(\d+)$/.exec(address) ?? [];
-  return host === undefined || Number(port) > 65_535 ? undefined : { host, port: Number(port) };
+  const parts = splitAddress(address);
+  return parts.port <= 65_535 && /^(\[.+\]|[^:/]+):\d+$/.test(address) ? parts : undefined;
 }
 
 async function etcdAddresses(admin: Admin): Promise<string[]> {

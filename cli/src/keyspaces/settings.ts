@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { RheaError, decodeText } from "@rhea/common";
+import { RheaError, decodeText, pemCertificates } from "@rhea/common";
 import { parseUntrustedCertificate } from "@rhea/rpc";
 import { KEYSPACE_SETTINGS, TENANT_WEIGHT, keyspaceNameProblem, type KeyspaceSettingsInit } from "@rhea/proto";
 import { numberWithin } from "../commands/context.js";
@@ -67,8 +67,8 @@ function authorities(cwd: string, path: string): Buffer[] {
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--client-ca ${path}: ${why}`);
   const text = readFlagFile(cwd, "--client-ca", path).toString();
   if (text.includes("PRIVATE KEY")) throw refuse("it holds a private key: give the CA's certificate alone");
-  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g);
-  if (blocks === null) throw refuse("it holds no certificate in PEM");
+  const blocks = pemCertificates(text);
+  if (blocks.length === 0) throw refuse("it holds no certificate in PEM");
   return blocks.map((block, index) => {
     let certificate: X509Certificate;
     try {

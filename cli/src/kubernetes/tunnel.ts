@@ -6,6 +6,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
+import { splitAddress } from "@rhea/common";
 import { createPrivateTempDir } from "./temp-dir.js";
 
 export interface Tunnel {
@@ -55,6 +56,6 @@ export function openTunnel(
 
 /** The pod behind an address such as `demo-store-0.demo-stores.ns.svc:7410`: its first label is the pod's name. */
 export function podOf(address: string): { readonly pod: string; readonly port: number } {
-  const colon = address.lastIndexOf(":");
-  return { pod: address.slice(0, colon).split(".", 1)[0] ?? "", port: Number(address.slice(colon + 1)) };
+  const { host, port } = splitAddress(address);
+  return { pod: host.split(".", 1)[0] ?? "", port };
 }

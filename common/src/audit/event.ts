@@ -2,6 +2,7 @@
  * What servers report to the audit log. No field may hold a value, a credential, or an error message that could quote
  * one.
  */
+import { joinAddress } from "../address.js";
 import type { Caller } from "../caller.js";
 
 /**
@@ -89,5 +90,5 @@ export function auditAddressOf(socket: {
 }): string {
   const host = socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, "") ?? "";
   if (socket.remotePort === undefined) return host;
-  return `${host.includes(":") ? `[${host}]` : host}:${socket.remotePort}`;
+  return joinAddress(host, socket.remotePort);
 }

@@ -15,3 +15,4 @@ export { freeGradually } from "./free-gradually.js";
 export { openAuditLog, type ProcessAuditLog } from "./audit-log.js";
 export { maxOpenFiles } from "./open-files.js";
 export { freeBuffersEarly } from "./buffer-gc.js";
+export { bypassesProxy } from "./no-proxy.js";

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { RheaError } from "@rhea/common";
+import { RheaError, joinAddress } from "@rhea/common";
 
 const POD_CREDENTIALS = "/var/run/secrets/kubernetes.io/serviceaccount";
 const TIMEOUT_MS = 3_000;
@@ -62,5 +62,5 @@ export function tokenReviewer(server = serverOfPod(), credentialsDir = POD_CREDE
 
 function serverOfPod(): string {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = process.env;
-  return host === undefined ? "" : `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  return host === undefined ? "" : `https://${joinAddress(host, port)}`;
 }

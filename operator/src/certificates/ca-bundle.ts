@@ -1,4 +1,5 @@
 /** Reads and writes the `ca.crt` of a Secret, which tells stores and clients whose certificates to accept. */
+import { countPemBlocks } from "@rhea/common";
 import { ISSUER_MARK } from "@rhea/rpc";
 import { describe, isSignedBy, parseCaFile, splitPem } from "./parse.js";
 
@@ -25,7 +26,7 @@ export function isSameBundle(one: readonly string[], other: readonly string[]): 
 export function readCertificates(text: string | undefined): readonly string[] | string {
   if (text === undefined || text === "") return "is missing";
   const certificates = splitPem(text);
-  if (certificates.length === 0 || certificates.length !== text.split("-----BEGIN ").length - 1) {
+  if (certificates.length === 0 || certificates.length !== countPemBlocks(text)) {
     return "is not a list of complete PEM certificates";
   }
   try {

@@ -1,5 +1,6 @@
 /** Parses PEM certificates, and checks key pairs and signatures, for the certificate planner. */
 import { X509Certificate, createHash, createPrivateKey } from "node:crypto";
+import { pemCertificates } from "@rhea/common";
 import { CaFile, endorsementOf, isEndorsedBy, issuedAtMs } from "@rhea/rpc";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
@@ -58,8 +59,7 @@ export function memoize<T>(compute: (one: string, other: string) => T): (one: st
 
 /** Splits PEM into its certificates. */
 export function splitPem(text: string): string[] {
-  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
-  return blocks.map((block) => `${block}\n`);
+  return pemCertificates(text).map((block) => `${block}\n`);
 }
 
 function usagesOf(certificate: X509Certificate): Usage | undefined {

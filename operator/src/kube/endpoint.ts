@@ -1,11 +1,12 @@
 /** The API server's address, with the credentials and HTTP agent for requests to it. */
 import type * as http from "node:http";
 import { isIP } from "node:net";
+import { bareHost } from "@rhea/common";
 import { checkServerIdentity } from "@rhea/rpc";
 import { defined } from "../defined.js";
 import { credentialSource } from "./credentials.js";
 import { loadContext } from "./kubeconfig.js";
-import { bareHost, createAgent, proxyFor } from "./proxy.js";
+import { createAgent, proxyFor } from "./proxy.js";
 
 /** What one request needs. */
 export interface KubeConnection {
@@ -58,7 +59,7 @@ export function loadKubeConfig(
     }
     const { headers, cert, key } = await credentials();
     const { cluster } = context;
-    const host = cluster.text("tls-server-name") ?? bareHost(url);
+    const host = cluster.text("tls-server-name") ?? bareHost(url.hostname);
     const rejectUnauthorized = cluster.flag("insecure-skip-tls-verify") ? false : undefined;
     const tls = defined({ cert, key, rejectUnauthorized, ca: cluster.pem("certificate-authority") });
     const fingerprint = JSON.stringify([host, tls]);

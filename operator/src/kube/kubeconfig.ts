@@ -4,10 +4,9 @@
  * where kubectl takes the first, so it could pick another cluster.
  */
 import { existsSync } from "node:fs";
-import { isIPv6 } from "node:net";
 import { homedir } from "node:os";
 import { basename, delimiter, dirname, join, resolve } from "node:path";
-import { RheaError, parseYaml } from "@rhea/common";
+import { RheaError, joinAddress, parseYaml } from "@rhea/common";
 import { expandHome, readTextFile, readUserFile } from "@rhea/common/env-node";
 import { Section } from "./kubeconfig-section.js";
 
@@ -98,7 +97,7 @@ function inCluster(namespace: string | undefined): KubeContext | undefined {
   return {
     name: "inClusterContext",
     namespace: namespace ?? (existsSync(file) ? readTextFile(file).trim() : "default"),
-    server: `https://${isIPv6(host) ? `[${host}]` : host}:${port}`,
+    server: `https://${joinAddress(host, port)}`,
     cluster: new Section({ "certificate-authority": "ca.crt" }, SERVICE_ACCOUNT),
     user: new Section({ tokenFile: "token" }, SERVICE_ACCOUNT),
     isInCluster: true,

@@ -5,7 +5,7 @@
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls, type DetailedPeerCertificate } from "node:tls";
-import { RheaError, MessageAssembler, asBuffer, withGrpcPrefix, type ErrorCode } from "@rhea/common";
+import { MessageAssembler, RheaError, asBuffer, splitAddress, withGrpcPrefix, type ErrorCode } from "@rhea/common";
 import { CaFile, checkServerIdentity } from "@rhea/rpc";
 import type { KeyspaceTarget } from "../data/index.js";
 
@@ -99,20 +99,15 @@ export class EtcdChannel {
   }
 }
 
-function hostAndPort(address: string): { host: string; port: number } {
-  const colon = address.lastIndexOf(":");
-  return { host: address.slice(0, colon).replace(/^\[|\]$/g, ""), port: Number(address.slice(colon + 1)) };
-}
-
 function openSocket({ name, dial, tls }: KeyspaceTarget, address: string): Socket {
   const dialed = dial?.(address) ?? address;
-  const to = dialed.startsWith("unix:") ? { path: dialed.slice("unix:".length) } : hostAndPort(dialed);
+  const to = dialed.startsWith("unix:") ? { path: dialed.slice("unix:".length) } : splitAddress(dialed);
   if (tls === undefined) {
     const socket = connectTcp(to);
     socket.write(`KEYSPACE ${name}\n`);
     return socket;
   }
-  const { host } = hostAndPort(address);
+  const { host } = splitAddress(address);
   const cas = new CaFile(tls.ca);
   return connectTls({
     ...to,

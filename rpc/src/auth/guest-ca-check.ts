@@ -3,7 +3,7 @@
  * context, so a bad one could break every handshake.
  */
 import { X509Certificate } from "node:crypto";
-import { RheaError } from "@rhea/common";
+import { RheaError, pemCertificates } from "@rhea/common";
 import { signs } from "../tls/ca-file.js";
 import { lookupKeysOf } from "../tls/handshake-filter.js";
 import { readAuthorities } from "./guest-trust.js";
@@ -19,9 +19,7 @@ const NAME_FRAME_BYTES = 6;
 /** `others`: the CAs of the host and of the other guests, in PEM. Throws INVALID_ARGUMENT. */
 export function checkGuestAuthorities(pem: string, others: readonly string[]): void {
   const own = readAuthorities(pem);
-  const theirs = others
-    .flatMap((text) => text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [])
-    .map((block) => new X509Certificate(block));
+  const theirs = others.flatMap(pemCertificates).map((block) => new X509Certificate(block));
   let why: string | undefined;
   try {
     why = whyTooLong(own, theirs) ?? whyAmbiguous(own, theirs) ?? whyCyclic(own, theirs);

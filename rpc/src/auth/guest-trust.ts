@@ -3,7 +3,7 @@
  * restrict each CA to its own cluster.
  */
 import { X509Certificate } from "node:crypto";
-import { RheaError, type Logger } from "@rhea/common";
+import { RheaError, countPemBlocks, pemCertificates, type Logger } from "@rhea/common";
 import { CaFile } from "../tls/ca-file.js";
 
 /** Per guest. Enough to rotate CAs that have intermediates. */
@@ -15,8 +15,8 @@ export function readAuthorities(pem: string): readonly X509Certificate[] {
     new RheaError("INVALID_ARGUMENT", `a guest's CA file must hold 1 to ${MAX_AUTHORITIES} CAs in PEM: ${why}`, {
       cause,
     });
-  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
-  const begins = pem.split("-----BEGIN ").length - 1;
+  const blocks = pemCertificates(pem);
+  const begins = countPemBlocks(pem);
   if (blocks.length === 0 || blocks.length !== begins || begins > MAX_AUTHORITIES)
     throw refuse(`it has ${blocks.length} whole certificates in ${begins} blocks`);
   return blocks.map((block, at) => {

@@ -4,11 +4,8 @@
  */
 import { lookup } from "node:dns/promises";
 import { createServer, type Server, type Socket } from "node:net";
-import { RheaError } from "@rhea/common";
+import { RheaError, joinAddress, splitAddress } from "@rhea/common";
 import { listenOn } from "@rhea/common/env-node";
-
-const ADDRESS = /^(.+):(\d+)$/;
-const portOf = (address: string): string => address.slice(address.lastIndexOf(":") + 1);
 
 export class TcpListeners {
   readonly #servers: Server[] = [];
@@ -21,17 +18,17 @@ export class TcpListeners {
   async listen(address: string, onConnection: (socket: Socket) => void): Promise<string> {
     const refusal = (why: string, cause?: unknown): RheaError =>
       new RheaError("UNAVAILABLE", `cannot listen on ${address}: ${why}`, { cause });
-    const [, host, wantedPort] = ADDRESS.exec(address) ?? [];
-    if (host === undefined || Number(wantedPort) > 65_535) throw refusal("it is not host:port with a port in 0..65535");
-    const ips = await lookup(host.replace(/^\[|\]$/g, ""), { all: true }).catch((cause: unknown) => {
+    const { host, port: wantedPort } = splitAddress(address);
+    if (host === "" || !(wantedPort <= 65_535)) throw refusal("it is not host:port with a port in 0..65535");
+    const ips = await lookup(host, { all: true }).catch((cause: unknown) => {
       throw refusal(RheaError.from(cause).message, cause);
     });
-    let port: string | undefined;
+    let port: number | undefined;
     let failure: unknown;
     for (const ip of new Set(ips.map((one) => one.address))) {
       const server = createServer(onConnection);
       try {
-        port = portOf(await listenOn(server, `${ip}:${port ?? wantedPort}`, "the gRPC server"));
+        port = splitAddress(await listenOn(server, joinAddress(ip, port ?? wantedPort), "the gRPC server")).port;
         this.#servers.push(server);
       } catch (error) {
         failure ??= RheaError.from(error).cause;
@@ -42,7 +39,7 @@ export class TcpListeners {
       throw refusal("the server is closed");
     }
     if (port === undefined) throw refusal(RheaError.from(failure).message, failure);
-    return `${host}:${port}`;
+    return joinAddress(host, port);
   }
 
   /** Frees the ports at once, and resolves when their connections have ended. */

@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
 import * as grpc from "@grpc/grpc-js";
+import { splitAddress } from "@rhea/common";
 import { checkServerIdentity } from "../tls/server-identity.js";
 import type { KeepaliveMonitor } from "../grpc/keepalive-monitor.js";
 import type { TlsSource } from "../tls/tls-source.js";
@@ -79,7 +80,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     super();
     this.#keepalive = keepalive;
     this.#address = address;
-    this.#host = address.slice(0, address.lastIndexOf(":")).replace(/^\[|\]$/g, "");
+    this.#host = splitAddress(address).host;
     this.#source = source;
     this.#release = source?.retain(() => undefined);
   }

@@ -4,6 +4,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
+import { PEM_CERTIFICATE, pemCertificates } from "@rhea/common";
 import { endorsementOf, isEndorsedBy } from "./endorsement.js";
 import { CHAIN_CERTIFICATES, certificateOf } from "./handshake-filter.js";
 
@@ -14,7 +15,6 @@ export const ISSUER_MARK = "# rhea: issuer";
 export const endorserLine = (ca: string, endorserId: string): string => `# rhea: ca ${ca} endorser ${endorserId}\n`;
 
 const ENDORSER_LINE = /^# rhea: ca ([0-9a-f]{64}) endorser ([0-9a-f]{64})\s*$/gm;
-const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 /** What `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends. */
 const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
 
@@ -54,9 +54,9 @@ export class CaFile {
   /** `certificates` are those of `pem`, in order. Without them, this throws if one cannot be read. */
   constructor(
     pem: string,
-    certificates: readonly X509Certificate[] = (pem.match(BLOCK) ?? []).map((each) => new X509Certificate(each)),
+    certificates: readonly X509Certificate[] = pemCertificates(pem).map((each) => new X509Certificate(each)),
   ) {
-    const preambles = pem.split(BLOCK);
+    const preambles = pem.split(PEM_CERTIFICATE);
     const isMarked = (at: number) => (preambles[at] ?? "").split("\n").some((line) => line.trim() === ISSUER_MARK);
     const intermediates = certificates.filter((each) => !each.checkIssued(each));
     this.certificates = certificates;

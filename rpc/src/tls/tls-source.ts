@@ -10,7 +10,9 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import {
   RheaError,
   callerOf,
+  countPemBlocks,
   decodePem,
+  pemCertificates,
   silentLogger,
   type Caller,
   type CertificateExpiry,
@@ -55,8 +57,8 @@ function refuse(file: string, what: string, cause?: unknown): RheaError {
 
 /** Every certificate of a PEM text. OpenSSL skips what it cannot read in a bundle; here that is an error. */
 function certificates(file: string, text: string): X509Certificate[] {
-  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
-  const begins = text.split("-----BEGIN ").length - 1;
+  const blocks = pemCertificates(text);
+  const begins = countPemBlocks(text);
   if (blocks.length === 0 || blocks.length !== begins) {
     throw refuse(file, `${blocks.length} whole PEM certificates in ${begins} PEM blocks: expected only certificates`);
   }

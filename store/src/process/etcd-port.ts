@@ -1,5 +1,5 @@
 /** Opens a store's ports for etcd clients at startup, and drains them at shutdown. */
-import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, splitAddress, withPort, type Scheduler, type TimerHandle } from "@rhea/common";
 import { parseKeyspaceRoutes, type Authenticator, type KeyspaceRoutes, type Keyspaces } from "@rhea/etcd";
 import type { StoreConfig } from "./config.js";
 
@@ -66,10 +66,10 @@ export async function serveEtcd(
   };
   if (port === undefined) return { url: "", onSlowCause, close };
   const scheme = config["tls.certFile"] === undefined ? "http" : "https";
-  const origin = `${scheme}://${advertised.replace(/:\d+$/, "")}`;
+  const urlOf = (number: number): string => `${scheme}://${withPort(advertised, number)}`;
   keyspaces.routes = routes;
-  for (const [keyspace, number] of routes.ports) keyspaces.portUrls.set(keyspace, `${origin}:${number}`);
-  return { url: `${origin}:${port.address.replace(/^.*:/, "")}`, onSlowCause, close };
+  for (const [keyspace, number] of routes.ports) keyspaces.portUrls.set(keyspace, urlOf(number));
+  return { url: urlOf(splitAddress(port.address).port), onSlowCause, close };
 }
 
 function routesOf(config: StoreConfig): KeyspaceRoutes {

@@ -5,14 +5,12 @@ import { isIP } from "node:net";
 import { unescape } from "node:querystring";
 import type { Duplex } from "node:stream";
 import { connect } from "node:tls";
-import { RheaError } from "@rhea/common";
-import { portOf } from "./proxy-settings.js";
-import { hostOf } from "./settings.js";
+import { RheaError, bareHost, portOfUrl } from "@rhea/common";
 
 type Options = Pick<RequestOptions, "method" | "path" | "signal" | "timeout"> & { headers?: OutgoingHttpHeaders };
 
 /** TLS does not allow an address as the server name. */
-const serverName = (url: URL): string => (isIP(hostOf(url)) === 0 ? url.hostname : "");
+const serverName = (url: URL): string => (isIP(bareHost(url.hostname)) === 0 ? url.hostname : "");
 
 function requestToProxy(proxy: URL, options: Options): ClientRequest {
   const credentials = Buffer.from(unescape(`${proxy.username}:${proxy.password}`)).toString("base64");
@@ -56,7 +54,7 @@ export class ProxyAgent extends Agent {
   override createConnection(_options: RequestOptions, done: (error: Error | null, socket: Duplex) => void): undefined {
     const target = this.#target;
     const { timeout = 0 } = this.#limits;
-    const host = `${target.hostname}:${portOf(target)}`;
+    const host = `${target.hostname}:${portOfUrl(target)}`;
     // Node's types demand a socket even with an error.
     const fail = done as (error: Error) => void;
     const request = requestToProxy(this.#proxy, { ...this.#limits, method: "CONNECT", path: host, headers: { host } });
@@ -65,7 +63,10 @@ export class ProxyAgent extends Agent {
     request.on("connect", ({ statusCode = 0 }, socket) => {
       socket.setTimeout(0);
       if (statusCode === 200) {
-        done(null, connect({ socket, host: hostOf(target), servername: serverName(target) }).setTimeout(timeout));
+        done(
+          null,
+          connect({ socket, host: bareHost(target.hostname), servername: serverName(target) }).setTimeout(timeout),
+        );
         return;
       }
       socket.destroy();

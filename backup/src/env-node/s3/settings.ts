@@ -1,7 +1,7 @@
 /** Endpoints, the region and server-side encryption, from flags and the standard AWS variables. */
 import { isIP } from "node:net";
 import type { PutObjectRequest, ServerSideEncryption } from "@aws-sdk/client-s3";
-import { RheaError } from "@rhea/common";
+import { RheaError, bareHost } from "@rhea/common";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -82,16 +82,12 @@ export function bucketUrl(bucket: string, settings: S3Settings): string {
   const path = url.pathname.replace(/\/+$/, "");
   const style = s3AddressingStyle ?? (endpoint === undefined && /^[a-z\d-]+$/.test(bucket) ? "virtual" : "path");
   if (style === "path") return `${url.origin}${path}/${bucket}`;
-  if (isIP(hostOf(url)) === 0 && /^[a-z\d.-]+$/.test(bucket)) return `${url.protocol}//${bucket}.${url.host}${path}`;
+  if (isIP(bareHost(url.hostname)) === 0 && /^[a-z\d.-]+$/.test(bucket))
+    return `${url.protocol}//${bucket}.${url.host}${path}`;
   throw new RheaError(
     "INVALID_CONFIG",
     `virtual-hosted addressing needs a lower-case DNS name, which ${bucket}.${url.hostname} is not: use path style`,
   );
-}
-
-/** The name or address, without the brackets of IPv6. */
-export function hostOf(url: URL): string {
-  return url.hostname.replace(/^\[|\]$/g, "");
 }
 
 /** The parameters with which an upload asks for server-side encryption. Downloads need none. */

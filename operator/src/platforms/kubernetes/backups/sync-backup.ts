@@ -5,7 +5,7 @@
  * while it is `closed`, so that it never overwrites a cluster that has served. The backup agent starts only while it is
  * `open` or `standby`, so that a half-restored cluster is never archived. While it is `unknown`, neither starts.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, joinAddress } from "@rhea/common";
 import type { ClusterBackupStatus, StandbyStatus } from "../../../api/index.js";
 import {
   agentJob,
@@ -173,12 +173,10 @@ async function pollAgent(
   const { suspend } = objects.desired;
   const pollMs = isRoleSettled(objects.object.status?.conditions) ? POLL_MS : SWITCHOVER_POLL_MS;
   if (ip === undefined || (!suspend && last !== undefined && nowMs - last.atMs < pollMs)) return last;
-  const report = await deps
-    .readAgentStatus?.(`${ip.includes(":") ? `[${ip}]` : ip}:${AGENT_PORT}`)
-    .then(parseAgentReport, (error: unknown) => {
-      deps.logger.log("debug", "the backup agent is not responding", { ip, error: RheaError.from(error).message });
-      return undefined;
-    });
+  const report = await deps.readAgentStatus?.(joinAddress(ip, AGENT_PORT)).then(parseAgentReport, (error: unknown) => {
+    deps.logger.log("debug", "the backup agent is not responding", { ip, error: RheaError.from(error).message });
+    return undefined;
+  });
   const hasChanged =
     report !== undefined && (last?.published === undefined || outlineOf(report) !== outlineOf(last.published));
   const everyMs = ["Standby", "Drill"].includes(report?.standby?.status.role ?? "") ? LAG_EVERY_MS : STATUS_EVERY_MS;

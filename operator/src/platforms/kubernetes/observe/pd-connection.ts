@@ -1,6 +1,6 @@
 /** Polls a cluster's placement driver (PD) for each reconcile, over a cached connection. */
 import type { Admin } from "@rhea/client";
-import { RheaError } from "@rhea/common";
+import { RheaError, joinAddress, splitAddress } from "@rhea/common";
 import { rheaContainerStatus } from "../../../kube/index.js";
 import { FRESH_POLL_MS, type PdView, type Observed } from "../../../plan/index.js";
 import { clientSecretName, memberAddress, secretTexts, serviceAddress } from "../../../specs/index.js";
@@ -125,8 +125,7 @@ export function targetOf(deps: Pick<Deps, "caches">, objects: ClusterObjects, re
     dial: (address) => {
       const name = address.split(".", 1)[0] ?? "";
       const podIP = deps.caches.pods.store.get(`${identity.namespace}/${name}`)?.status?.podIP;
-      const port = address.slice(address.lastIndexOf(":"));
-      return podIP === undefined ? address : `${podIP.includes(":") ? `[${podIP}]` : podIP}${port}`;
+      return podIP === undefined ? address : joinAddress(podIP, splitAddress(address).port);
     },
     tls: desired.tls.isEnabled ? credentialsOf(deps, objects) : undefined,
   };

@@ -3,7 +3,7 @@
  * for its metadata; the simulator runs it on a virtual environment. Node's implementations (classic-level) are
  * `@rhea/store/env-node`.
  */
-export { handlerNameProblem } from "@rhea/proto";
+export { FEATURE_LEVEL, handlerNameProblem } from "@rhea/proto";
 export { openStoreEngine } from "./engine/open-engine.js";
 export type {
   InitialRegion,

@@ -4,7 +4,7 @@ import { connect } from "@rhea/client/env-node";
 import { silentLogger, type Disk, type RheaError } from "@rhea/common";
 import { lockDirectory, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
-import { RaftMethods } from "@rhea/proto";
+import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
 import { folderPerTest, freePort, polling } from "@rhea/testkit";
 import type { EmbedOptions, StoreOptions } from "../options.js";
 import { embedOn, type EmbeddedRhea } from "./embed.js";
@@ -186,6 +186,15 @@ describe("embed", function () {
     await (await node(0)).close();
     chmodSync(at("state", "rhea", "cluster.key"), 0o644);
     await assert.rejects(node(0), { code: "INVALID_CONFIG", message: /other users have access/ });
+  });
+
+  it("has every feature from its first write, with only two of three nodes @slow", async () => {
+    const node = await threeNodes();
+    const nodes = await Promise.all([0, 1].map((i) => node(i)));
+    await nodes[0]!.transaction(async (tx) => tx.put("a", `${(await tx.scan()).length} keys`));
+    assert.equal(String(await nodes[1]!.get("a")), "0 keys");
+    for (const kv of nodes)
+      assert.match(await kv.metrics(), new RegExp(`^rhea_store_feature_level ${FEATURE_LEVEL}$`, "m"));
   });
 
   it("applies each write once while three nodes restart in turn, so that calls turn remote and local @slow", async () => {

@@ -340,6 +340,7 @@ function engineOptions(
     logDirectory: directories.logDirectory,
     snapshotDirectory: `${dataDirectory}/snapshots`,
     initialRegions: initialRegions(fakePd, identity.storeId),
+    firstVoters: fakePd?.regions.map(({ voters }) => voters.map(({ storeId }) => storeId)),
     retainedDirectory: `${dataDirectory}/kept`,
     limits: {
       ...dependencies.engine?.limits,

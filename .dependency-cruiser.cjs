@@ -7,7 +7,7 @@ const ARROWS = {
   common: [],
   rpc: ["common"],
   testkit: ["common"],
-  proto: [],
+  proto: ["common"],
   raft: ["rpc", "common", "proto"],
   etcd: ["rpc", "common", "proto"],
   store: ["etcd", "raft", "rpc", "common", "proto"],

@@ -37,7 +37,7 @@ import { listFaults, listHeldPeers } from "../peers/summaries.js";
 import type { BusyReason, HeldPeer } from "../peers/summaries.js";
 import { PeerLifecycle } from "./peer-lifecycle.js";
 import { createRegionContext } from "./region-context.js";
-import { CopiedCounters } from "../recovery/copied-counters.js";
+import { CopiedCounters } from "../maintenance/copied-counters.js";
 import { restorePeers } from "./restore-peers.js";
 import type { TransactionCoordinator } from "../transactions/coordinator.js";
 

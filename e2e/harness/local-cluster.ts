@@ -122,7 +122,7 @@ function programsWith(storeFlags: readonly string[], folder: string) {
   const store = join(folder, "rhea-store.mjs");
   const program = JSON.stringify(pathToFileURL(PROGRAMS.store).href);
   writeFileSync(store, `process.argv.push(...${JSON.stringify(storeFlags)});\nawait import(${program});\n`);
-  return { store, pd: PROGRAMS.pd, servesEtcd: true };
+  return { store, pd: PROGRAMS.pd };
 }
 
 /**

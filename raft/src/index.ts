@@ -41,13 +41,6 @@ export {
   type ConfirmationRequirements,
   type IncarnationRegistryOptions,
 } from "./identity/incarnation-registry.js";
-// The names of earlier releases.
-export { recordParticipation as noteTakingPart } from "./identity/identity.js";
-export {
-  IncarnationRegistry as LifeBook,
-  type ConfirmationRequirements as Doubt,
-  type IncarnationRegistryOptions as LifeBookPlace,
-} from "./identity/incarnation-registry.js";
 export type { GroupOrigin, ListedStore, WaitingGroup } from "./stale-disk/stale-disk-check.js";
 export type { Authority } from "./stale-disk/start-decision.js";
 export { openLog, openMemoryLog } from "./log/index.js";
@@ -63,7 +56,6 @@ export type {
 } from "./log/index.js";
 export { createRaftHost } from "./node/index.js";
 export type {
-  AdmissionSettings,
   DirectoryCheckSettings,
   StaleDiskCheckSettings,
   CommittedConfChange,

@@ -139,8 +139,7 @@ export class ClientCheck {
       return header?.clusterId === this.#keyspace.id ? undefined : "it leads to another keyspace";
     } catch (thrown) {
       const { code, message, details = message } = thrown as Error & Partial<ServiceError>;
-      if (code !== status.UNIMPLEMENTED) return details;
-      return details.startsWith("rhea:") ? "its stores are too old for this check: upgrade them" : REACHES_ETCD;
+      return code === status.UNIMPLEMENTED ? REACHES_ETCD : details;
     }
   }
 }

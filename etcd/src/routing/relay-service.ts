@@ -32,11 +32,6 @@ export class RelayService implements StreamListener<RelayFrames> {
   });
   /** Whether the peer's first message has named this cluster. No call is served before that. */
   #hasHandshake = false;
-  /**
-   * Whether the peer echoes flow-control pings (in-flight-limiter.ts). Older stores do not, so only per-call windows
-   * limit them.
-   */
-  #echoesPings = false;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, deps: Dependencies) {
     this.#stream = stream;
@@ -50,7 +45,7 @@ export class RelayService implements StreamListener<RelayFrames> {
     if (isMark) this.#inFlightLimiter.onPingAck();
     if (this.#hasHandshake) for (const frame of frames) this.#onFrame(frame);
     else if (clusterId === this.#deps.host.clusterId) {
-      [this.#hasHandshake, this.#echoesPings] = [true, isMark];
+      this.#hasHandshake = true;
       this.#stream.send({ clusterId });
     } else this.#stream.close(new RheaError("CLUSTER_MISMATCH", `this store is not of cluster ${clusterId}`));
   }
@@ -98,7 +93,7 @@ export class RelayService implements StreamListener<RelayFrames> {
       mayWrite: () => this.#inFlightLimiter.admits(keyspace, onCapacity),
       write: (bytes) => {
         const hasCapacity = flow.send(bytes);
-        if (this.#echoesPings) this.#inFlightLimiter.onSent(keyspace, bytes.length);
+        this.#inFlightLimiter.onSent(keyspace, bytes.length);
         return hasCapacity;
       },
       hold: (isHeld) => flow.pause(isHeld),

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { RheaError } from "@rhea/common";
-import { parseClusterFile, parseManifests } from "./cluster-file.js";
+import { parseManifests } from "./cluster-file.js";
 import { resolveCluster } from "./resolve.js";
+
+const parseClusterFile = (...args: Parameters<typeof parseManifests>) => parseManifests(...args).cluster;
 
 const HEAD = "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: demo }\n";
 

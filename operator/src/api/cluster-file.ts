@@ -109,11 +109,6 @@ function entriesOf(secret: unknown): Record<string, string> {
   return Object.fromEntries([...decode("data", "base64"), ...decode("stringData", "utf8")]);
 }
 
-/** The cluster of {@link parseManifests}. */
-export function parseClusterFile(file: string, text: string, previous?: RheaCluster): RheaCluster {
-  return parseManifests(file, text, previous).cluster;
-}
-
 function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: readonly RheaKeyspace[]): YamlIssue[] {
   const issues = ruleIssues(KEYSPACE_CEL_RULES, keyspace, undefined);
   const { clusterNamespace } = keyspace.spec;

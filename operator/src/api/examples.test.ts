@@ -3,7 +3,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { parse, parseAllDocuments } from "yaml";
 import { RHEA_CLUSTER_SCHEMA, valueAt } from "@rhea/resources";
 import { selectorOf } from "../specs/index.js";
-import { parseClusterFile, parseManifests } from "./cluster-file.js";
+import { parseManifests } from "./cluster-file.js";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);
 const read = (name: string) => readFileSync(new URL(name, EXAMPLES), "utf8");
@@ -80,7 +80,7 @@ describe("examples", () => {
   });
 
   it("the first of them fits on one node with 2 CPUs", () => {
-    const { spec } = parseClusterFile("rheacluster.yaml", read("rheacluster.yaml"));
+    const { spec } = parseManifests("rheacluster.yaml", read("rheacluster.yaml")).cluster;
     assert.equal(spec.pd?.replicas, 1);
     assert.equal(spec.stores.resources, undefined, "the default requests are small");
     assert.ok(spec.stores.replicas <= 3);

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { Environment } from "@marcbachmann/cel-js";
 import { parse, parseAllDocuments } from "yaml";
 import { RHEA_CLUSTER_SCHEMA, RHEA_STORE_SCHEMA } from "@rhea/resources";
-import { parseClusterFile } from "./cluster-file.js";
+import { parseManifests } from "./cluster-file.js";
 
 const GITOPS = new URL("../../../examples/gitops/", import.meta.url);
 const read = (name: string) => readFileSync(new URL(name, GITOPS), "utf8");
@@ -221,7 +221,7 @@ describe("health in Argo CD, and for a RheaCluster in Flux", () => {
 
 describe("gitops examples", () => {
   it("are YAML, with a cluster that is right @slow", () => {
-    parseClusterFile("demo.yaml", read("clusters/demo.yaml"));
+    parseManifests("demo.yaml", read("clusters/demo.yaml"));
     for (const name of ["argocd/argocd-cm.yaml", "argocd/applications.yaml", "flux/rhea.yaml"]) {
       for (const document of parseAllDocuments(read(name))) assert.deepEqual(document.errors, [], name);
     }

@@ -3,7 +3,6 @@
  * types it passes on. It knows nothing of a running cluster.
  */
 /** @public Released. */
-export { parseClusterFile } from "./cluster-file.js";
 export { parseManifests, type ClusterManifests } from "./cluster-file.js";
 export { fieldsWithoutLocalEffect, resolveLocalCluster } from "./local-fields.js";
 export {

@@ -112,16 +112,6 @@ export class IncarnationRegistry {
     this.#requirements = NO_REQUIREMENTS;
   }
 
-  /** The earlier name of {@link IncarnationRegistry.requirements}. */
-  get doubt(): ConfirmationRequirements {
-    return this.requirements;
-  }
-
-  /** The earlier name of {@link IncarnationRegistry.clearRequirements}. */
-  endDoubt(): void {
-    this.clearRequirements();
-  }
-
   /** Persists the stores that the next start must probe, in addition to those that this start still waits for. */
   noteWitnesses(witnesses: readonly number[]): void {
     const open = requiredStoreSets(this.#requirements);

@@ -3,7 +3,6 @@
  * what the application implements, `node-api.ts` one group's peer, and `host-api.ts` the host of all groups.
  */
 export type {
-  AdmissionSettings,
   DirectoryCheckSettings,
   StaleDiskCheckSettings,
   HostLimits,

@@ -74,17 +74,8 @@ export interface ReplicatorChange {
 export interface RaftObserver {
   /** A peer began to lead `term`; its log reaches to `lastIndex`. */
   onLeader?(groupId: number, peerId: PeerId, term: number, lastIndex: number): void;
-  /**
-   * Committed entries, including membership changes, are about to be applied. A function that declares exactly three
-   * parameters receives `(groupId, peerId, entries)`; any other receives `(groupId, peerId, term, entries)`, with the
-   * peer's current term. The third parameter has both types so that either form compiles without annotations.
-   */
-  onCommitted?(
-    groupId: number,
-    peerId: PeerId,
-    termOrEntries: number & readonly Entry[],
-    entries: readonly Entry[],
-  ): void;
+  /** Committed entries, including membership changes, are about to be applied. `term` is the peer's current term. */
+  onCommitted?(groupId: number, peerId: PeerId, term: number, entries: readonly Entry[]): void;
   /** A term and vote became durable. */
   onHardState?(groupId: number, peerId: PeerId, state: HardState): void;
 }
@@ -93,7 +84,7 @@ export interface RaftObserver {
  * Settings of the stale-disk check: a restarted process proves that its disk was not rolled back before its peers vote,
  * acknowledge or lead.
  */
-export interface AdmissionSettings {
+export interface StaleDiskCheckSettings {
   /**
    * Who confirms the disk if the stores of a group's other voters do not all respond. "pd": the placement driver,
    * through {@link RaftHost.admit}. "members": a majority of the voters, after 3 s.
@@ -119,9 +110,6 @@ export interface AdmissionSettings {
    */
   readonly durableFrame?: () => number | undefined;
 }
-
-/** The preferred name of {@link AdmissionSettings}. */
-export type StaleDiskCheckSettings = AdmissionSettings;
 
 /**
  * Refuses a process that has lost its directory and begun again as a first member, since it has forgotten its votes
@@ -161,8 +149,6 @@ export interface RaftHostOptions {
    * only in memory.
    */
   readonly staleDiskCheck?: StaleDiskCheckSettings | undefined;
-  /** The former name of `staleDiskCheck`, which takes precedence. */
-  readonly admission?: AdmissionSettings | undefined;
   /** Enables a weaker check that delays no group, for hosts without `staleDiskCheck`. */
   readonly directoryCheck?: DirectoryCheckSettings | undefined;
   /** The opened log. Its owner closes it, after the host. */

@@ -77,7 +77,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.saveSemaphore = new Semaphore(this.limits.maxSnapshotSaves);
     this.snapshotSchedule = new SnapshotSchedule({ clock, scheduler, rng });
     const logger = rateLimitedLogger(options.logger, clock); // for what other stores can cause
-    const { address = "", staleDiskCheck = options.admission } = options;
+    const { address = "", staleDiskCheck } = options;
     const durableFrame = (): number | undefined =>
       staleDiskCheck && (staleDiskCheck.durableFrame?.() ?? log.durableFrame?.());
     const local = {

@@ -12,7 +12,6 @@ import type { ClientRequests } from "./clients/client-requests.js";
 import type { AwaitedAppend, GroupHost, ReadyBatch } from "./group-host.js";
 import type { GroupAdmin } from "./members/group-admin.js";
 import type { CallbackQueue } from "./reports/callback-queue.js";
-import { reportCommitted } from "./reports/committed-report.js";
 import type { RoleNotifier } from "./reports/role-notifier.js";
 import type { LogTruncator } from "./snapshots/log-truncator.js";
 import type { StagedSlot } from "./snapshots/staged-slot.js";
@@ -179,7 +178,7 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
     const { group, applier } = this.#deps;
     if (message.to === LOCAL_APPEND_THREAD) this.#append(message, batch);
     else if (message.to === LOCAL_APPLY_THREAD) {
-      reportCommitted(group.host.options.observer, group, message.entries);
+      group.host.options.observer?.onCommitted?.(group.groupId, group.peerId, group.term, message.entries);
       applier.addEntries(message.entries, message.responses ?? []);
     } else this.#send(message);
   }

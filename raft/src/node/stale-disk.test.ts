@@ -9,9 +9,8 @@ describe("raft host: a restarted store proves that its disk is not stale", () =>
   let b: TestStore;
   let c: TestStore;
 
-  async function start(count: number, option: TestCluster["staleDiskOption"] = "staleDiskCheck"): Promise<void> {
+  async function start(count: number): Promise<void> {
     cluster = new TestCluster();
-    cluster.staleDiskOption = option;
     cluster.staleDiskCheck = "pd";
     await cluster.start(count);
     [a, b, c] = [cluster.store(1), cluster.store(2), cluster.store(3)];
@@ -63,21 +62,20 @@ describe("raft host: a restarted store proves that its disk is not stale", () =>
     for (const store of [b, c]) deepEqual(store.texts(), ["first", "acknowledged", "later"]);
   });
 
-  for (const option of ["staleDiskCheck", "admission"] as const)
-    it(`is refused with a stale disk by stores that no longer share a group with it (option ${option})`, async () => {
-      await start(3, option);
-      await bringBackOldDisk();
-      for (const store of [b, c]) {
-        await store.open();
-        store.host.admit();
-      }
-      await cluster.write("later", [b, c]);
-      await cluster.succeed(cluster.leader()!.node().removePeer(voter(1).peerId));
-      await cluster.write("without it", [b, c]);
-      await a.open();
-      await cluster.time.advance(3_000);
-      equal(a.fatal[0]?.code, "STALE_IDENTITY");
-    });
+  it("is refused with a stale disk by stores that no longer share a group with it", async () => {
+    await start(3);
+    await bringBackOldDisk();
+    for (const store of [b, c]) {
+      await store.open();
+      store.host.admit();
+    }
+    await cluster.write("later", [b, c]);
+    await cluster.succeed(cluster.leader()!.node().removePeer(voter(1).peerId));
+    await cluster.write("without it", [b, c]);
+    await a.open();
+    await cluster.time.advance(3_000);
+    equal(a.fatal[0]?.code, "STALE_IDENTITY");
+  });
 
   it("never takes part with a stale disk, however often it is started before somebody comes who knows better", async () => {
     await bringBackOldDisk();
@@ -380,18 +378,6 @@ describe("raft host: a restarted store proves that its disk is not stale", () =>
     release();
     await cluster.time.advance(1_000);
     ok(silentMs() < 1_000);
-  });
-
-  it("goes on with PD's confirmation among stores of a version that cannot answer", async () => {
-    for (const store of cluster.stores) store.kill();
-    await a.open();
-    cluster.staleDiskCheck = undefined;
-    await b.open();
-    await c.open();
-    await cluster.time.advance(3_000);
-    deepEqual(waitsFor(a), [2, 3]);
-    a.host.admit();
-    await cluster.write("second");
   });
 
   it("starts a group at once, or with a majority after a time, where no PD stands above it", async () => {

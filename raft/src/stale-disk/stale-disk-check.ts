@@ -39,7 +39,7 @@ import {
   type IncarnationRegistry,
 } from "../identity/incarnation-registry.js";
 import type { Handshaker } from "../transport/handshake.js";
-import { isLater, decideStart, type Authority, type KnownMembers, type StoreResponse } from "./start-decision.js";
+import { isLater, decideStart, type Authority, type KnownMembers } from "./start-decision.js";
 import { VoteFloors, type LogEnd } from "./vote-floors.js";
 
 const CALL_MS = 2_000;
@@ -115,7 +115,7 @@ export class StaleDiskCheck {
   readonly #storeId: number;
   /** The start callbacks of the waiting peers, by group id. */
   readonly #waiting = new Map<number, () => void>();
-  readonly #responses = new Map<number, StoreResponse>();
+  readonly #confirmed = new Set<number>();
   /** The stores that have confirmed this disk, and whose own files are no copies. */
   readonly #originals = new Set<number>();
   readonly #listed = new Set<number>();
@@ -241,7 +241,7 @@ export class StaleDiskCheck {
 
   #pendingStores(): number[] {
     if (!this.#requirements.isCopy) return [];
-    return [...this.#listed].filter((id) => id !== this.#storeId && !this.#lost.has(id) && !this.#responses.has(id));
+    return [...this.#listed].filter((id) => id !== this.#storeId && !this.#lost.has(id) && !this.#confirmed.has(id));
   }
 
   #markLost(storeId: number): void {
@@ -253,9 +253,8 @@ export class StaleDiskCheck {
   onStoreSeen(storeId: number): void {
     this.#lost.delete(storeId);
     const probe = this.#probes.get(storeId);
-    if (probe === undefined || probe.isInFlight || this.#responses.get(storeId) === "confirmed") return;
+    if (probe === undefined || probe.isInFlight || this.#confirmed.has(storeId)) return;
     // A store that did not support probes may have been upgraded.
-    this.#responses.delete(storeId);
     probe.timer?.cancel();
     probe.timer = undefined;
     probe.retries = 0;
@@ -299,14 +298,13 @@ export class StaleDiskCheck {
     const storeId = this.#storeId;
     const own = membersOf(groupId, storeId) ?? { confVer: 0, voterStores: [], hasSelf: true };
     const reported = this.#reported.get(groupId);
-    const responses = this.#responses;
     const [isAccepted, hasTimedOut] = [this.#isConfirmedByPd, this.#hasTimedOut];
     return decideStart({
       storeId,
       authority,
       own,
       reported,
-      responses,
+      confirmed: this.#confirmed,
       isAccepted,
       hasTimedOut,
       requirements: this.#requirements,
@@ -345,7 +343,7 @@ export class StaleDiskCheck {
     for (const [storeId, groupIds] of groupsByStore) {
       let probe = this.#probes.get(storeId);
       if (probe === undefined) this.#probes.set(storeId, (probe = { isInFlight: false, retries: 0, timer: undefined }));
-      const isSkipped = probe.isInFlight || probe.timer !== undefined || this.#responses.has(storeId);
+      const isSkipped = probe.isInFlight || probe.timer !== undefined || this.#confirmed.has(storeId);
       if (!isSkipped && storeId !== 0) void this.#runProbe(storeId, groupIds, probe);
     }
   }
@@ -393,16 +391,14 @@ export class StaleDiskCheck {
         this.#options.onFatal(outcome);
         return;
       }
-      if (outcome.code !== "VERSION_UNSUPPORTED") {
-        probe.timer = this.#options.scheduler.setTimer(backoffMs(BACKOFF, probe.retries++), () => {
-          probe.timer = undefined;
-          this.#evaluate();
-        });
-        return;
-      }
+      probe.timer = this.#options.scheduler.setTimer(backoffMs(BACKOFF, probe.retries++), () => {
+        probe.timer = undefined;
+        this.#evaluate();
+      });
+      return;
     }
-    this.#responses.set(storeId, outcome instanceof RheaError ? "unsupported" : "confirmed");
-    for (const reported of outcome instanceof RheaError ? [] : outcome) {
+    this.#confirmed.add(storeId);
+    for (const reported of outcome) {
       const known = this.#reported.get(reported.groupId);
       if (known === undefined || isLater(reported, known)) this.#reported.set(reported.groupId, reported);
     }

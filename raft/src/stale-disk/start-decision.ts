@@ -15,12 +15,6 @@ export interface KnownMembers {
   readonly hasSelf: boolean;
 }
 
-/**
- * A store's response to a probe. `confirmed`: it has seen no newer incarnation of this process, and has durably
- * recorded the current one. `unsupported`: its version does not record incarnations.
- */
-export type StoreResponse = "confirmed" | "unsupported";
-
 /** Who confirms a disk when not all stores respond. */
 export type Authority =
   /** The placement driver, which records every incarnation. */
@@ -36,7 +30,8 @@ export interface StartInputs {
   readonly own: KnownMembers;
   /** The newest membership that other stores have reported. */
   readonly reported: KnownMembers | undefined;
-  readonly responses: ReadonlyMap<number, StoreResponse>;
+  /** The stores that have seen no newer incarnation of this process, and have durably recorded the current one. */
+  readonly confirmed: ReadonlySet<number>;
   /** With `pd`: whether PD knew no newer incarnation and has durably recorded this one. */
   readonly isAccepted: boolean;
   /** With `pd`: what this disk records about further confirmations that it needs. */
@@ -61,36 +56,36 @@ export type StartDecision =
  * accepts the risk of a majority, so that one lost member cannot block a restart.
  */
 export function decideStart(inputs: StartInputs): StartDecision {
-  const { storeId, own, reported, responses } = inputs;
+  const { storeId, own, reported, confirmed } = inputs;
   const latest = reported !== undefined && isLater(reported, own) ? reported : own;
   const voters = new Set([...own.voterStores, ...latest.voterStores]);
   const others = [...voters].filter((id) => id !== storeId);
   if (inputs.authority === "members") {
-    const unresponsive = others.filter((id) => !responses.has(id));
+    const unresponsive = others.filter((id) => !confirmed.has(id));
     const isMajority = voters.size - unresponsive.length > voters.size / 2;
     return decision(unresponsive.length === 0 || (inputs.hasTimedOut && isMajority), unresponsive);
   }
   const isSoleVoter = own.voterStores.length === 1 && own.voterStores[0] === storeId;
   if (inputs.requirements.isCopy && isSoleVoter && others.length > 0) return { kind: "stale" };
   if (inputs.isAccepted) return decideWithPd(inputs, others, latest);
-  const unconfirmed = others.filter((id) => responses.get(id) !== "confirmed");
+  const unconfirmed = others.filter((id) => !confirmed.has(id));
   const isKnown = others.length > 0 && latest.voterStores.length > 0 && latest.hasSelf;
   return decision(unconfirmed.length === 0 && isKnown, unconfirmed);
 }
 
 /** PD's confirmation replaces that of silent stores, except for periods that PD did not observe. */
 function decideWithPd(
-  { responses, requirements, lost }: StartInputs,
+  { confirmed, requirements, lost }: StartInputs,
   others: readonly number[],
   latest: KnownMembers,
 ): StartDecision {
   const present = others.filter((id) => latest.voterStores.includes(id));
-  const unresponsive = others.filter((id) => !responses.has(id));
-  if (requirements.isCopy && present.some((id) => !responses.has(id))) return decision(false, unresponsive);
+  const unresponsive = others.filter((id) => !confirmed.has(id));
+  if (requirements.isCopy && present.some((id) => !confirmed.has(id))) return decision(false, unresponsive);
   // Every other voter knows an incarnation that ran without PD, but only its witnesses (the stores connected then) know
   // how far its log got.
   const sets = requiredStoreSets(requirements).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
-  const hasResponded = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => responses.has(id));
+  const hasResponded = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => confirmed.has(id));
   return decision([others, ...sets].every(hasResponded), unresponsive);
 }
 

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { MEMBER_ENVIRONMENT, memberEnvironmentOn } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
 import { resolveCluster } from "../../api/index.js";
-import { childEnvironment, servesEtcd, withPorts } from "./launcher.js";
+import { childEnvironment, withPorts } from "./launcher.js";
 import { layoutOf } from "./layout.js";
 import { BUILT_PROGRAMS } from "./platform-options.js";
 import { HOST } from "./ports.js";
@@ -45,15 +44,5 @@ describe("a local store's port for etcd's API", () => {
     assert.equal(events.at(-1), `port ${port} is in use: demo-store-0 takes ${entry.etcdPort} for its etcd clients`);
     assert.ok(configOf(entry).includes(`etcd:\n  address: 127.0.0.1:${entry.etcdPort}\n`));
     assert.doesNotMatch(configOf(await withPorts(options, state, entry, port)), /^etcd/m);
-  });
-
-  it("is known to the programs that list its flag @slow", async function () {
-    this.timeout(60_000);
-    const knows = (key: string) => {
-      const flags = `  --${key}\n      host:port\n`;
-      writeFileSync(at("store.cjs"), `console.log(${JSON.stringify(flags)})`);
-      return servesEtcd(at("store.cjs"));
-    };
-    assert.deepEqual([await knows("etcd.address"), await knows("address")], [true, false]);
   });
 });

@@ -3,7 +3,6 @@
  * across restarts if it can, because others know it by its address. The ports of stopped processes are therefore not
  * given to others.
  */
-import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -17,8 +16,6 @@ import { isPortBase } from "./port-base.js";
 import { isFree, pickPort } from "./ports.js";
 import type { OperatorState, ProcessEntry } from "./state-file.js";
 import type { Supervisor } from "./supervisor.js";
-
-const HELP_TIMEOUT_MS = 30_000;
 
 /**
  * Assigns free ports to a process, its previous ones if possible. `first` is the default client port, and `etcd` the
@@ -55,17 +52,6 @@ async function raftAdvice(busyPort: number): Promise<string> {
   const below = busyPort - RAFT_PORT_OFFSET;
   if (!isPortBase(below) || (await isFree(below))) return "";
   return `; a cluster on port ${below} uses ${busyPort} for raft, so keep port bases ${2 * RAFT_PORT_OFFSET} apart`;
-}
-
-/** Whether a store's program knows the key `etcd.address`: an older build would refuse to start with it. */
-export async function servesEtcd(script: string): Promise<boolean> {
-  const options = { env: childEnvironment(process.env), timeout: HELP_TIMEOUT_MS };
-  // A program whose --help fails is started anyway, so that its log shows the cause.
-  return new Promise((resolve) =>
-    execFile(process.execPath, [script, "--help"], options, (_error, flags) =>
-      resolve(flags.includes("--etcd.address")),
-    ),
-  );
 }
 
 /**

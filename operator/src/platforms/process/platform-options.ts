@@ -11,8 +11,6 @@ export interface Programs {
   readonly rheactl?: string;
   /** Serves the HTTP API. Default: that of this build. */
   readonly gateway?: string;
-  /** Whether the store knows `etcd.address`. Default: its `--help` is consulted. */
-  readonly servesEtcd?: boolean;
 }
 
 /** The programs of this version in a checkout or an installed package. */
@@ -22,7 +20,6 @@ export function programsIn(root: string): Required<Programs> {
     pd: join(root, "pd/dist/bin/rhea-pd.js"),
     rheactl: join(root, "cli/dist/bin/rheactl.js"),
     gateway: join(root, "gateway/dist/bin/rhea-gateway.js"),
-    servesEtcd: true,
   };
 }
 

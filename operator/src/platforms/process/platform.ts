@@ -15,7 +15,7 @@ import {
 import { isPdAction, executeOnPd } from "../pd-actions.js";
 import { buildIdOf } from "./build-id.js";
 import { directoryState, hasPdMetadata, requireDirectory, writeClusterFile } from "./data-files.js";
-import { launch, servesEtcd, withPorts } from "./launcher.js";
+import { launch, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import { BUILT_PROGRAMS, type PlatformOptions } from "./platform-options.js";
 import { etcdPort, gatewayPort, pdPort, storePort } from "./port-base.js";
@@ -313,8 +313,7 @@ export class Platform {
     const before = this.#entryOf("store", name);
     if (before.initialised) requireDirectory(name, layout.storeDir(name));
     const { portBase } = this.#state;
-    const hasEtcd = programs.servesEtcd ?? (await servesEtcd(programs.store));
-    const etcd = hasEtcd ? etcdPort(before.ordinal, portBase) : undefined;
+    const etcd = etcdPort(before.ordinal, portBase);
     const entry = await this.#takePorts(before, storePort(before.ordinal, portBase), etcd);
     const config = storeConfig(layout, this.#state, entry, desired);
     const process = await launch(layout, this.supervisor, name, programs.store, config);

@@ -1,5 +1,4 @@
 /** Writes an incoming snapshot's chunks to a staging directory, and verifies the checksum of the whole. */
-import { createHash, type Hash } from "node:crypto";
 import { crc32, RheaError, type DiskFile } from "@rhea/common";
 import type { SnapshotChunk } from "@rhea/proto";
 import type { SavedSnapshot } from "../api.js";
@@ -25,22 +24,15 @@ export class ChunkWriter {
   readonly #saved: SavedSnapshot;
   readonly #sizes: readonly number[];
   readonly #files: ReceivedFile[] = [];
-  /** In place of `#crc`, for a sender of release 0.2.0 or older. */
-  readonly #legacyHash: Hash | undefined;
   #crc = 0;
   #name = "";
   #writtenBytes = 0;
   #syncedBytes = 0;
 
-  constructor(staging: SnapshotStaging, saved: SavedSnapshot, sizes: readonly number[], usesTotalCrc: boolean) {
+  constructor(staging: SnapshotStaging, saved: SavedSnapshot, sizes: readonly number[]) {
     this.#staging = staging;
     this.#saved = saved;
     this.#sizes = sizes;
-    this.#legacyHash = usesTotalCrc ? undefined : createHash("sha256");
-  }
-
-  get usesTotalCrc(): boolean {
-    return this.#legacyHash === undefined;
   }
 
   get totalBytes(): number {
@@ -75,8 +67,7 @@ export class ChunkWriter {
     const known = this.#writtenBytes - target.start - offset;
     if (known >= data.length) return;
     const fresh = data.subarray(known);
-    if (this.#legacyHash === undefined) this.#crc = crc32(fresh, this.#crc);
-    else this.#legacyHash.update(fresh);
+    this.#crc = crc32(fresh, this.#crc);
     await target.file.write(offset + known, [fresh]);
     this.#writtenBytes += fresh.length;
     if (this.#writtenBytes - this.#syncedBytes < SYNC_BYTES) return;
@@ -85,9 +76,8 @@ export class ChunkWriter {
   }
 
   /** Checks that everything came and makes it durable. */
-  async seal({ totalCrc, totalHash }: SnapshotChunk): Promise<InstalledSnapshot> {
-    const isIntact = this.#legacyHash?.digest().equals(totalHash) ?? this.#crc === totalCrc;
-    if (this.#writtenBytes !== this.totalBytes || !isIntact) {
+  async seal({ totalCrc }: SnapshotChunk): Promise<InstalledSnapshot> {
+    if (this.#writtenBytes !== this.totalBytes || this.#crc !== totalCrc) {
       throw new RheaError("CORRUPTION", `a snapshot of ${this.#writtenBytes} bytes is incomplete or damaged`);
     }
     for (const { file } of this.#files) {

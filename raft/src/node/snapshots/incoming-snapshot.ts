@@ -26,8 +26,6 @@ const MAX_QUEUED_BYTES = 2 * WINDOW.maxBytes;
 export interface IncomingSnapshotOptions {
   readonly groupId: number;
   readonly writer: ChunkWriter;
-  /** Whether the sender resumes after a broken connection. Older versions do not. */
-  readonly mayResume: boolean;
   /** Nothing is written before this has resolved. */
   readonly ready: Promise<void> | undefined;
   readonly scheduler: Scheduler;
@@ -77,16 +75,11 @@ export class IncomingSnapshot {
     this.#stream = stream;
     before?.close(new RheaError("UNAVAILABLE", "the snapshot goes on over another connection"));
     this.#resetTimeout();
-    if (this.#options.mayResume) this.#enqueue(async () => this.#acknowledge(stream));
+    this.#enqueue(async () => this.#acknowledge(stream));
   }
 
-  detach(stream: ChunkStream, error: Error | undefined): void {
-    if (stream !== this.#stream) return;
-    this.#stream = undefined;
-    if (this.#options.mayResume) return;
-    this.#enqueue(async () => {
-      throw error ?? new RheaError("UNAVAILABLE", "the sender closed the stream before the end");
-    });
+  detach(stream: ChunkStream): void {
+    if (stream === this.#stream) this.#stream = undefined;
   }
 
   take(stream: ChunkStream, chunk: SnapshotChunk): void {
@@ -122,9 +115,9 @@ export class IncomingSnapshot {
   }
 
   #acknowledge(stream: ChunkStream): void {
-    const { writer, mayResume } = this.#options;
-    const { writtenBytes, usesTotalCrc } = writer;
-    if (stream === this.#stream) stream.send({ writtenBytes, usesTotalCrc, resumes: mayResume });
+    const { writtenBytes } = this.#options.writer;
+    // A sender of 0.4.0 needs both flags.
+    if (stream === this.#stream) stream.send({ writtenBytes, usesTotalCrc: true, resumes: true });
   }
 
   #queue(bytes: number): void {

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { crc32 } from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReplyInit } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import type { HostLimits } from "../api.js";
@@ -266,18 +265,6 @@ describe("raft host: a snapshot over connections that break", () => {
     deepEqual([scene.loaded, chunks.at(-2)?.dataCrc, chunks.at(-1)?.totalHash?.length], [[1], 0, 0]);
   });
 
-  it("uses the checksums of release 0.2.0 if one end does not know the total CRC", async () => {
-    await scene.start(2 * MIB);
-    scene.onChunk = (chunk) => {
-      const data = Buffer.from(chunk.data ?? []);
-      equal(chunk.dataCrc, crc32(data));
-      return { ...chunk, data: scene.saves === 1 ? data.reverse() : data, offersTotalCrc: false, totalCrc: 0 };
-    };
-    await scene.addLearner();
-    await scene.untilCaughtUp();
-    deepEqual([scene.saves, scene.loaded], [2, [2]]);
-  });
-
   it("removes what both ends hold when nothing has moved for long, and lets the log go @slow", async () => {
     await scene.start(2 * MIB, { maxLogEntries: 5 });
     const { cluster, leader, to } = scene;
@@ -320,20 +307,5 @@ describe("raft host: a snapshot over connections that break", () => {
     scene.cluster.net.heal();
     await scene.untilCaughtUp();
     deepEqual([scene.saves, scene.loaded], [1, [1]]);
-  });
-
-  it("works between a build that resumes and one that does not, which knows no number of a transfer", async () => {
-    await scene.start(2 * MIB);
-    scene.breakEvery(MIB, 1);
-    const breaking = scene.onChunk;
-    scene.onChunk = (chunk) => breaking({ ...chunk, transfer: 0 });
-    scene.onReply = (reply) => {
-      ok(reply.resumes !== true && (reply.done === true || (reply.writtenBytes ?? 0) > 0));
-      return reply;
-    };
-    await scene.addLearner();
-    await scene.untilCaughtUp();
-    deepEqual([scene.loaded, scene.connections], [[1], 2]);
-    ok(scene.arrivedBytes >= 2.5 * MIB);
   });
 });

@@ -35,8 +35,6 @@ export interface SnapshotReceiveOptions {
 interface TransferRequest {
   /** The same for all connections of one transfer, and for no other. */
   readonly key: string;
-  readonly mayResume: boolean;
-  readonly offersTotalCrc: boolean;
   readonly handshake: Handshake;
   readonly header: RaftMessage;
   readonly saved: SavedSnapshot;
@@ -51,8 +49,6 @@ export class SnapshotReceiver {
   /** By key, the oldest first. */
   readonly #incoming = new Map<string, IncomingSnapshot>();
   readonly #done = new Set<string>();
-  /** Counts transfers from older senders, which send no number. Each gets a unique key, and so is never resumed. */
-  #unnumbered = 0;
 
   constructor(options: SnapshotReceiveOptions) {
     this.#options = options;
@@ -84,9 +80,9 @@ export class SnapshotReceiver {
         else incoming?.take(stream, chunk);
         isFirst = false;
       },
-      onClose: (error) => {
+      onClose: () => {
         this.#streams.delete(stream);
-        incoming?.detach(stream, error);
+        incoming?.detach(stream);
       },
     });
   }
@@ -108,7 +104,7 @@ export class SnapshotReceiver {
   }
 
   #read(chunk: SnapshotChunk, caller: Caller | undefined): TransferRequest {
-    const { handshake, header, files, transfer, offersTotalCrc } = chunk;
+    const { handshake, header, files, transfer } = chunk;
     if (handshake === null || header === null || header.snapshot === null) {
       throw new RheaError("INVALID_ARGUMENT", "a snapshot must begin with a handshake and a header");
     }
@@ -118,10 +114,9 @@ export class SnapshotReceiver {
     const saved: SavedSnapshot = { ...snapshotMetaFromWire(header.snapshot), names: files.map(({ name }) => name) };
     const sizes = files.map(({ size }) => size);
     const senderBoot = [handshake.storeId, handshake.incarnation, [...handshake.bootNonce]];
-    const number = transfer > 0 ? transfer : -++this.#unnumbered;
-    const identity = JSON.stringify([senderBoot, number, header.groupId, header.toPeer, header.term, saved, sizes]);
+    const identity = JSON.stringify([senderBoot, transfer, header.groupId, header.toPeer, header.term, saved, sizes]);
     const key = createHash("sha256").update(identity).digest("base64");
-    return { key, mayResume: transfer > 0, offersTotalCrc, handshake, header, saved, sizes };
+    return { key, handshake, header, saved, sizes };
   }
 
   /**
@@ -146,13 +141,12 @@ export class SnapshotReceiver {
   }
 
   #begin(request: TransferRequest): IncomingSnapshot {
-    const { key, mayResume, offersTotalCrc, header, saved, sizes } = request;
+    const { key, header, saved, sizes } = request;
     const { storeId } = request.handshake;
     const { staging, handshaker, scheduler, logger } = this.#options;
     const incoming = new IncomingSnapshot({
       groupId: header.groupId,
-      writer: new ChunkWriter(staging, saved, sizes, offersTotalCrc),
-      mayResume,
+      writer: new ChunkWriter(staging, saved, sizes),
       ready: handshaker.whenRecorded(storeId),
       scheduler,
       logger,

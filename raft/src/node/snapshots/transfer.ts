@@ -2,7 +2,6 @@
  * The sending side of one resumable snapshot transfer. After a broken connection it continues from the receiver's
  * offset. `SnapshotSender` runs it.
  */
-import { createHash, type Hash } from "node:crypto";
 import {
   crc32,
   errorFromWire,
@@ -27,7 +26,7 @@ const REPLY_TIMEOUT_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */
 const BACKOFF = { firstMs: 20, maxMs: 1_000 };
 /**
- * A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again. After this many
+ * A receiver that has lost what it had by a restart gets the same snapshot again. After this many
  * such restarts, the next broken connection fails the transfer.
  */
 const MAX_RESTARTS = 3;
@@ -66,18 +65,13 @@ export class Transfer {
   readonly #options: TransferOptions;
   readonly #totalBytes: number;
   #crc = 0;
-  /** Release 0.2.0 needs this and a CRC of each chunk. Undefined once the receiver has said that it does not. */
-  #legacyHash: Hash | undefined = createHash("sha256");
   /**
    * The length of the prefix of all files that `#crc` covers. Resent bytes must not be hashed again, and the receiver
    * may not resume beyond it, which would leave a gap in the hash.
    */
   #hashedBytes = 0;
-  /**
-   * Whether the receiver has reported that it supports resuming. An older version sends no reply before the first
-   * chunk.
-   */
-  #resumes = false;
+  /** Once the receiver has replied, a new connection waits to hear what it has. */
+  #hasReplied = false;
   #restarts = 0;
   #lastProgressMs: number;
   #aborted: RheaError | undefined;
@@ -137,8 +131,9 @@ export class Transfer {
     });
     try {
       const listing = files.map(({ name, size }) => ({ name, size }));
+      // Without `offersTotalCrc`, a receiver of 0.4.0 expects a SHA-256.
       stream.send({ ...first, files: listing, totalBytes: this.#totalBytes, offersTotalCrc: true });
-      if (this.#resumes) await this.#until(connection, () => connection.writtenBytes !== undefined);
+      if (this.#hasReplied) await this.#until(connection, () => connection.writtenBytes !== undefined);
       await this.#sendRest(connection, minWindowBytes);
       while (connection.outcome === undefined) await this.#awaitReply(connection);
       return connection.outcome;
@@ -168,25 +163,20 @@ export class Transfer {
         await this.#until(connection, () => end - written() <= windowBytes);
         if (isOver()) return;
         await this.#options.throttle(length);
-        connection.stream.send({ fileIndex, offset, data, dataCrc: this.#legacyHash && crc32(data) });
+        connection.stream.send({ fileIndex, offset, data });
         offset += length;
       }
       start += size;
     }
-    if (!isOver())
-      connection.stream.send({ end: true, totalCrc: this.#crc, totalHash: this.#legacyHash?.copy().digest() });
+    if (!isOver()) connection.stream.send({ end: true, totalCrc: this.#crc });
   }
 
   #hash(data: Uint8Array): void {
     this.#crc = crc32(data, this.#crc);
-    this.#legacyHash?.update(data);
     this.#hashedBytes += data.length;
   }
 
-  #onReply(
-    connection: Connection,
-    { error: refusal, done, writtenBytes, resumes, usesTotalCrc }: SnapshotReply,
-  ): Outcome | undefined {
+  #onReply(connection: Connection, { error: refusal, done, writtenBytes }: SnapshotReply): Outcome | undefined {
     const { delivery, clock } = this.#options;
     if (refusal !== null) {
       const error = errorFromWire(refusal);
@@ -200,8 +190,7 @@ export class Transfer {
     }
     if (writtenBytes < delivery.writtenBytes) this.#restarts++;
     if (writtenBytes > delivery.writtenBytes) this.#lastProgressMs = clock.monotonicMs();
-    this.#resumes = resumes;
-    if (usesTotalCrc) this.#legacyHash = undefined;
+    this.#hasReplied = true;
     connection.writtenBytes = delivery.writtenBytes = writtenBytes;
     return undefined;
   }

@@ -260,7 +260,7 @@ export class TestStore {
             ...noting,
           };
     const host = createRaftHost({
-      [this.cluster.staleDiskOption]: staleDiskCheck,
+      staleDiskCheck,
       clusterId: 1,
       storeId: this.storeId,
       incarnation: this.incarnation,
@@ -375,7 +375,6 @@ export class TestCluster {
   /** Set: restarted stores opened from now on have to prove that their disk is not stale. */
   staleDiskCheck: StaleDiskCheckSettings["authority"] | undefined;
   /** The name under which the hosts get that check. */
-  staleDiskOption: "staleDiskCheck" | "admission" = "staleDiskCheck";
   isPdAway = false;
   /** What all hosts opened from now on are given beside the usual. */
   hostOptions: Partial<RaftHostOptions> = {};

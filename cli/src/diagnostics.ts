@@ -1,6 +1,7 @@
 /** Warnings and progress on standard error. With `-o json` or `yaml` they are structured records, as errors are. */
 import type { Writable } from "node:stream";
-import { durationText, renderRecord, type OutputFormat } from "./output.js";
+import { durationText } from "@rhea/common";
+import { renderRecord, type OutputFormat } from "./output.js";
 
 const REDRAW_MS = 250;
 /** The interval between progress reports without a terminal, where each adds a line of output. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bytesText, durationText, keyText, renderTable } from "./output.js";
+import { bytesText, durationText, keyText, renderTable } from "@rhea/common";
 
 describe("output", () => {
   it("aligns text to the left and numbers to the right", () => {

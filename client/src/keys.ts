@@ -1,6 +1,6 @@
 /** Keys and values as callers give them, turned into bytes and checked before anything is sent. */
 import { types } from "node:util";
-import { EMPTY_BYTES, RheaError, intersection, prefixEnd, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, intersection, prefixEnd, quoteKey, toLatin1 } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 
 /** A caller's {@link KeyRange} once it is encoded. */
@@ -18,11 +18,6 @@ export interface KeyRange {
   readonly start?: Key | undefined;
   /** Exclusive. A whole key, also when `prefix` is given. */
   readonly end?: Key | undefined;
-}
-
-/** The beginning of a key, for messages. */
-export function quoteKey(bytes: Uint8Array): string {
-  return JSON.stringify(Buffer.from(bytes.subarray(0, 40)).toString()) + (bytes.length > 40 ? "..." : "");
 }
 
 /**

@@ -76,6 +76,7 @@ export type { ConfigOf, ConfigSchema, ConfigSources } from "./config.js";
 export { LONG_STEP_BYTES, scheduleLongStep, yieldBeforeLongStep } from "./long-step.js";
 export { bareHost, joinAddress, portOfUrl, splitAddress, withPort } from "./address.js";
 export { PEM_CERTIFICATE, countPemBlocks, decodePem, pemCertificates } from "./pem.js";
+export { bytesText, durationText, keyText, quoteKey, renderTable, shellLine } from "./format.js";
 export { fileError } from "./input/file-error.js";
 export { parseYaml, type YamlDocument, type YamlIssue } from "./input/yaml.js";
 export { renderYaml } from "./render-yaml.js";

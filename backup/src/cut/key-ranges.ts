@@ -1,5 +1,5 @@
 /** Compares and formats half-open key ranges. An empty `end` is unbounded. */
-import { RheaError, type KeyRange } from "@rhea/common";
+import { RheaError, fromLatin1, quoteKey, type KeyRange } from "@rhea/common";
 import type { Cut } from "./cut.js";
 
 const MAX_DESCRIBED_GAPS = 10;
@@ -13,9 +13,7 @@ export function byStart(a: KeyRange, b: KeyRange): number {
 }
 
 export function describeRange({ start, end }: KeyRange): string {
-  const quote = (key: string) =>
-    JSON.stringify(key).replace(/[\x7f-\xff]/g, (char) => `\\x${char.charCodeAt(0).toString(16)}`);
-  return `[${quote(start)}, ${end === "" ? "end" : quote(end)})`;
+  return `[${quoteKey(fromLatin1(start))}, ${end === "" ? "end" : quoteKey(fromLatin1(end))})`;
 }
 
 export function describeGaps(gaps: Cut["gaps"]): string {

@@ -1,6 +1,6 @@
 /** Inspects the cluster that a restore would write to. */
 import type { RheaClient } from "@rhea/client";
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, quoteKey } from "@rhea/common";
 import {
   KeyspaceState,
   NOT_CHECKED,
@@ -32,8 +32,6 @@ export function hasData(keyspace: KeyspaceInfo): boolean {
   return isInUse(keyspace) || keyspace.state === KeyspaceState.KEYSPACE_LOADING;
 }
 
-const quote = (key: Buffer): string => JSON.stringify(key.subarray(0, 80).toString());
-
 async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: readonly KeyspaceInfo[]) {
   // A job may repeat its own interrupted load.
   const isOwn = ({ owner }: KeyspaceInfo) => scope.kind === "keyspace" && owner !== "" && owner === scope.owner;
@@ -47,12 +45,12 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
   const [first] = await client.scan({ prefix, limit: 1, returnValue: false });
   if (scope.kind === "prefix") {
     const advice = `use --if-absent to add only missing keys, --to-prefix for another place, or ${replace}`;
-    return first && `prefix ${quote(prefix)} has data, such as key ${quote(first.key)}: ${advice}`;
+    return first && `prefix ${quoteKey(prefix)} has data, such as key ${quoteKey(first.key)}: ${advice}`;
   }
   const occupiedBy = (what: string): string =>
     `the cluster has data, such as ${what}: restore into an empty one, choose a --prefix or --keyspace, or use ${replace}`;
-  if (first !== undefined) return occupiedBy(`key ${quote(first.key)}`);
-  for await (const { key } of client.sequences()) return occupiedBy(`sequence ${quote(key)}`);
+  if (first !== undefined) return occupiedBy(`key ${quoteKey(first.key)}`);
+  for await (const { key } of client.sequences()) return occupiedBy(`sequence ${quoteKey(key)}`);
   return used && occupiedBy(`keyspace ${used.name}`);
 }
 

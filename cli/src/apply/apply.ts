@@ -4,7 +4,7 @@
  * command fails at the end.
  */
 import { buffer } from "node:stream/consumers";
-import { RheaError } from "@rhea/common";
+import { RheaError, keyText } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { dataDocuments, readManifests, type DataDocument } from "@rhea/resources";
 import {
@@ -22,7 +22,7 @@ import {
 import { ExitStatus } from "../command-line.js";
 import { printText, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
-import { jsonBytes, keyText } from "../output.js";
+import { jsonBytes } from "../output.js";
 import { readManifestFiles } from "./manifest-files.js";
 import { openStore, type StoreOptions } from "./stores.js";
 

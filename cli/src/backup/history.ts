@@ -4,10 +4,10 @@
  */
 import { findPoint, keyHistory, keyspaceHistory, parseAt } from "@rhea/backup";
 import type { KeyVersion, Period, TimeWindow } from "@rhea/backup";
-import { RheaError } from "@rhea/common";
+import { RheaError, keyText } from "@rhea/common";
 import { KeyspaceState, keyspaceRange } from "@rhea/proto";
 import { print, type CommandContext } from "../commands/context.js";
-import { jsonBytes, keyText } from "../output.js";
+import { jsonBytes } from "../output.js";
 import { rangeOfKey, withReader, type ReadFlags, type Reader } from "./reader.js";
 
 interface HistoryFlags extends ReadFlags {

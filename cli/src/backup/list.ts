@@ -1,8 +1,9 @@
 /** `rheactl backup list`: shows a location's backups or restore points. It changes nothing, and needs no cluster. */
+import { renderTable } from "@rhea/common";
 import { listBackups, streamPoints, type ListedPoint, type ObjectStore } from "@rhea/backup";
 import { print, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
-import { renderDocument, renderTable, write } from "../output.js";
+import { renderDocument, write } from "../output.js";
 import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
 
 const POINTS_PER_WRITE = 1_000;

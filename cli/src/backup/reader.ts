@@ -1,10 +1,9 @@
 /** What `backup get`, `scan`, `history` and `verify` share: their flags, and the point that those select. */
 import { parseAt, type HistoryDependencies, type PointSelector } from "@rhea/backup";
-import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
+import { RheaError, bytesText, toLatin1, type KeyRange } from "@rhea/common";
 import { keyspaceNameProblem, keyspaceRange } from "@rhea/proto";
 import { optionalNumber, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
-import { bytesText } from "../output.js";
 import { clusterNameOf, openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
 
 export interface ReadFlags extends RepositoryFlags {

@@ -1,7 +1,6 @@
 /** The plan and the result of `restore`, as text and as records. */
 import type { KeyChanges, KeyCounts, KeyspaceStep, RestorePlan, RestorePreview, RestoreScope } from "@rhea/backup";
-import { fromLatin1 } from "@rhea/common";
-import { bytesText, durationText, keyText } from "../output.js";
+import { bytesText, durationText, fromLatin1, keyText } from "@rhea/common";
 
 const timeText = (ms: number): string => new Date(ms).toISOString();
 const count = (value: number): string => value.toLocaleString("en-US");

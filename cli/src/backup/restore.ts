@@ -19,12 +19,11 @@ import {
 } from "@rhea/backup";
 import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, bytesText, fromLatin1 } from "@rhea/common";
 import { STANDBY_GATE, STARTED_EMPTY } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
 import { bulkTimeoutMs, promptUser, printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, warn, type Progress } from "../diagnostics.js";
-import { bytesText } from "../output.js";
 import { clusterNameOf, openRepositoryStorage } from "./repository-flags.js";
 import { bootstrapOf, requestOf, type RestoreFlags } from "./restore-flags.js";
 import { countsText, planRecord, planText, scopeText } from "./restore-report.js";

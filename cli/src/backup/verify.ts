@@ -1,8 +1,8 @@
 /** `rheactl backup verify`: reads and checks all that one restore point needs. It uses no cluster. */
+import { bytesText } from "@rhea/common";
 import { verifyPoint } from "@rhea/backup";
 import { printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress } from "../diagnostics.js";
-import { bytesText } from "../output.js";
 import { openSelection, type ReadFlags } from "./reader.js";
 
 export async function verifyBackup(context: CommandContext, flags: ReadFlags): Promise<void> {

@@ -150,7 +150,7 @@ describe("rheactl bench", () => {
       if (store.calls === 10) keyboard.interrupt();
       return name === "deleteRange" ? Promise.reject(new RheaError("UNAVAILABLE", "away")) : apply();
     };
-    assert.match((await bench("--mix get")).err, /still there.*rheactl del --prefix 'team\/rheactl-bench-\w{16}\/'/);
+    assert.match((await bench("--mix get")).err, /still there.*rheactl del --prefix team\/rheactl-bench-\w{16}\//);
   });
 
   it("refuses wrong options before it connects", async () => {

@@ -1,7 +1,6 @@
 /** Collects the results of `rheactl bench`, and renders them as JSON or text. */
-import type { ErrorCode, RheaError } from "@rhea/common";
+import { renderTable, type ErrorCode, type RheaError } from "@rhea/common";
 import { Latencies } from "../load/index.js";
-import { renderTable } from "../output.js";
 import { CALL_KINDS, type CallKind, type Workload } from "./workload.js";
 
 const BAR_WIDTH = 40;

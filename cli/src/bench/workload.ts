@@ -1,9 +1,8 @@
 /** The workload of `rheactl bench`: its options, and the choice of calls and keys. Pure. */
-import { RheaError } from "@rhea/common";
+import { RheaError, bytesText } from "@rhea/common";
 import { numberWithin, wholeNumber } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { sizeBytes } from "../commands/size.js";
-import { bytesText } from "../output.js";
 
 export const CALL_KINDS = ["put", "get", "scan"] as const;
 export type CallKind = (typeof CALL_KINDS)[number];

@@ -1,5 +1,5 @@
 /** Commands that show the cluster: cluster, stores, regions, operations. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, bytesText, durationText, keyText, toLatin1 } from "@rhea/common";
 import {
   CLUSTER_SETTINGS,
   STANDBY_GATE,
@@ -18,7 +18,6 @@ import {
 import { healthText, scanRegions } from "@rhea/dashboard/cluster";
 import { NOT_CHECKED, NOT_PRIMARY, describeSlowCause, isLowOnSpace } from "@rhea/proto";
 import { warn } from "../diagnostics.js";
-import { bytesText, durationText, keyText } from "../output.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { rangeOf, type RangeOptions } from "./data.js";
 import { durationMs } from "./duration.js";

@@ -3,10 +3,10 @@
  * argument parsing.
  */
 import { createInterface } from "node:readline";
-import { RheaError } from "@rhea/common";
+import { RheaError, renderTable } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import type { CliEnvironment, Target } from "../environment.js";
-import { renderDocument, renderTable, write, type OutputFormat } from "../output.js";
+import { renderDocument, write, type OutputFormat } from "../output.js";
 
 export interface CommandContext {
   readonly cli: CliEnvironment;

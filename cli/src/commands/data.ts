@@ -2,9 +2,9 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { RheaError, decodeText, prefixEnd } from "@rhea/common";
+import { RheaError, decodeText, keyText, prefixEnd } from "@rhea/common";
 import type { Entry } from "@rhea/client";
-import { jsonBytes, keyText, renderRecord, write, writeLines } from "../output.js";
+import { jsonBytes, renderRecord, write, writeLines } from "../output.js";
 import { decodeBase64, optionalNumber, printText, type CommandContext } from "./context.js";
 import { scanEntries } from "./scan-entries.js";
 import { durationMs } from "./duration.js";

@@ -15,8 +15,3 @@ export function explicitFlags(command: Command | null): string[] {
     return `--${option.name()}=${String(value)}`;
   });
 }
-
-/** Joins words, quoted for a POSIX shell. */
-export function shellLine(words: readonly string[]): string {
-  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(" ");
-}

@@ -1,8 +1,8 @@
 /** Commands on other processes' locks: locks, watch-lock, break-lock. */
-import { RheaError } from "@rhea/common";
+import { RheaError, durationText, keyText } from "@rhea/common";
 import type { HeldLock, LockOwner } from "@rhea/client";
 import { warn } from "../diagnostics.js";
-import { durationText, jsonBytes, keyText, renderRecord, write } from "../output.js";
+import { jsonBytes, renderRecord, write } from "../output.js";
 import { optionalNumber, print, type CommandContext } from "./context.js";
 import { rangeOf, type RangeOptions } from "./data.js";
 

@@ -2,9 +2,9 @@
  * `pd rebuild`: rebuilds the placement driver's lost metadata from the stores' reports, after a preview and
  * confirmation.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, keyText, renderTable } from "@rhea/common";
 import type { PdSurvey, SurveyedStore } from "@rhea/client";
-import { keyText, renderTable, write } from "../output.js";
+import { write } from "../output.js";
 import { print, requireConfirmation, type CommandContext } from "./context.js";
 
 /** Stores reconnect within about this long after PD starts, so an incomplete preview is polled until then. */

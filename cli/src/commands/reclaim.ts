@@ -1,6 +1,6 @@
 /** `rheactl reclaim`: has stores free the disk space of deleted rows now. */
+import { bytesText } from "@rhea/common";
 import type { StoreSpace } from "@rhea/client";
-import { bytesText } from "../output.js";
 import { print, type CommandContext } from "./context.js";
 import { forEachStore, storeAddressOf } from "./resolve-store.js";
 

@@ -4,11 +4,11 @@
  * With `--yes`, a store counts as lost only if `--lost` names it or its disk is known to be gone.
  */
 import type { Command } from "commander";
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, keyText, renderTable, shellLine, toLatin1 } from "@rhea/common";
 import { keyspaceAt, storeStateName, type Admin, type RecoveredRegion, type RecoveryPlan } from "@rhea/client";
 import { startProgress } from "../diagnostics.js";
-import { jsonBytes, keyText, renderTable, write } from "../output.js";
-import { explicitFlags, shellLine } from "./explicit-flags.js";
+import { jsonBytes, write } from "../output.js";
+import { explicitFlags } from "./explicit-flags.js";
 import { isTransient, printText, requireConfirmation, wholeNumber, type CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 

@@ -2,10 +2,10 @@
  * `rheactl kept`: manages retained data ("kept" in the public API), which a store holds for a while after its replica
  * of a region was removed.
  */
-import { toLatin1 } from "@rhea/common";
+import { bytesText, durationText, keyText, toLatin1 } from "@rhea/common";
 import type { KeptRange, StoreKept } from "@rhea/client";
 import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
-import { bytesText, durationText, jsonBytes, keyText } from "../output.js";
+import { jsonBytes } from "../output.js";
 import { print, printText, wholeNumber, type CommandContext } from "./context.js";
 import { forEachStore, storeAddressOf } from "./resolve-store.js";
 

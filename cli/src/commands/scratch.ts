@@ -3,7 +3,7 @@
  * real data.
  */
 import { randomBytes } from "node:crypto";
-import { RheaError } from "@rhea/common";
+import { RheaError, shellLine } from "@rhea/common";
 import { startProgress, type Progress } from "../diagnostics.js";
 import { interruptible, type CommandContext } from "./context.js";
 
@@ -44,7 +44,7 @@ export async function withScratch<Result>(
   const isEmpty = async () => (await client.scan({ start: prefix, end, limit: 1, returnValue: false })).length === 0;
   if (!(await isEmpty())) throw new RheaError("ALREADY_EXISTS", `${name}: there are keys under ${prefix}: try again`);
   const progress = startProgress(context);
-  const advice = `rheactl del --prefix '${prefix.replaceAll("'", "'\\''")}'`;
+  const advice = shellLine(["rheactl", "del", "--prefix", prefix]);
   let ambiguousWrites = 0;
   const writeFailed = ({ details }: RheaError): void => {
     if (details.maybeApplied !== false) ambiguousWrites++;

@@ -1,6 +1,5 @@
 /** Flags that take a size. */
-import { RheaError, parseSize } from "@rhea/common";
-import { bytesText } from "../output.js";
+import { RheaError, bytesText, parseSize } from "@rhea/common";
 import { plainDigits } from "./context.js";
 
 /** Reads a size such as `1.5Gi` within inclusive bounds, and returns bytes. Throws INVALID_ARGUMENT. */

@@ -1,7 +1,7 @@
 /** What `stores --stats` and `regions --stats` show of the heartbeats. Pure. */
+import { bytesText, durationText } from "@rhea/common";
 import type { RegionHealth, RegionRoute, StoreInfo, StoreStats } from "@rhea/client";
 import { followerRates, regionRates, storeRates, type Rates } from "@rhea/dashboard/cluster";
-import { bytesText, durationText } from "../output.js";
 
 const RATE_HEADERS = ["WRITES/S", "WRITTEN/S", "READS/S", "READ/S"];
 

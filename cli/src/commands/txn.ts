@@ -1,7 +1,7 @@
 /** `txn OPERATION...`: checks, reads and writes keys of any regions atomically. */
 import type { TransactionResult } from "@rhea/client";
-import { RheaError } from "@rhea/common";
-import { jsonBytes, keyText } from "../output.js";
+import { RheaError, keyText } from "@rhea/common";
+import { jsonBytes } from "../output.js";
 import { decodeBase64, printText, type CommandContext } from "./context.js";
 import type { BytesOptions } from "./data.js";
 import { durationMs } from "./duration.js";

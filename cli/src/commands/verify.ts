@@ -1,8 +1,7 @@
 /** `verify`: a consistency check, in which the stores compare the replicas of each region. */
-import { RheaError, toLatin1, overlaps, forEachConcurrently, type KeyRange } from "@rhea/common";
+import { RheaError, bytesText, forEachConcurrently, overlaps, toLatin1, type KeyRange } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
 import { startProgress } from "../diagnostics.js";
-import { bytesText } from "../output.js";
 import { print, wholeNumber, type CommandContext } from "./context.js";
 
 /** Regions compared concurrently. */

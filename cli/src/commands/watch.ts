@@ -1,9 +1,9 @@
 /** `rheactl watch`: prints changes as they happen, and on exit the position to resume from. */
-import { ERROR_CODES, RheaError } from "@rhea/common";
+import { ERROR_CODES, RheaError, keyText } from "@rhea/common";
 import { CompactedError, type Watch, type WatchEvent, type WatchOptions } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
 import { startProgress, warn, type Progress } from "../diagnostics.js";
-import { jsonBytes, keyText, renderRecord, write } from "../output.js";
+import { jsonBytes, renderRecord, write } from "../output.js";
 import { interruptible, optionalNumber, type CommandContext } from "./context.js";
 import { rangeOf, type BytesOptions, type RangeOptions } from "./data.js";
 

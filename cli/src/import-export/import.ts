@@ -2,11 +2,10 @@
 import { open, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
-import { RheaError } from "@rhea/common";
+import { RheaError, bytesText } from "@rhea/common";
 import { bulkTimeoutMs, optionalNumber, printText, type CommandContext } from "../commands/context.js";
 import type { BytesOptions } from "../commands/data.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
-import { bytesText } from "../output.js";
 import { ForeignExports, type NumberedLine } from "./foreign-exports.js";
 import { readLines, type Line } from "./lines.js";
 import { parseRecord, quoteName } from "./record.js";

@@ -3,8 +3,7 @@
  * U+2028, which JSON allows in strings.
  */
 import { isAscii, isUtf8 } from "node:buffer";
-import { RheaError, fromLatin1, toLatin1, toUtf8Stream } from "@rhea/common";
-import { bytesText } from "../output.js";
+import { RheaError, bytesText, fromLatin1, toLatin1, toUtf8Stream } from "@rhea/common";
 
 /** Enough for a value of 6 MiB in which every byte is a six-character escape. */
 export const MAX_LINE_BYTES = 40 << 20;

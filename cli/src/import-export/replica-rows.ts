@@ -2,10 +2,10 @@
  * Exports one replica's rows as JSON lines that `import` reads, for `kept export` (data retained from a removed
  * replica) and `offline data export`.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, bytesText, keyText } from "@rhea/common";
 import { keyspaceAt, type KeptRow } from "@rhea/client";
 import { startProgress, type Progress, type Reporting } from "../diagnostics.js";
-import { bytesText, jsonBytes, keyText, renderRecord, write } from "../output.js";
+import { jsonBytes, renderRecord, write } from "../output.js";
 
 /** Shows no progress while rows are printed on a terminal, where they would run into the progress line. */
 export function startExportProgress(context: Reporting, isStdout: boolean): Progress {

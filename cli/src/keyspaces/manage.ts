@@ -1,12 +1,11 @@
 /** `keyspace create`, `list`, `set` and `delete`. */
 import { X509Certificate } from "node:crypto";
 import type { KeyspaceAdmin } from "@rhea/client";
-import { RheaError, forEachConcurrently } from "@rhea/common";
+import { RheaError, bytesText, forEachConcurrently } from "@rhea/common";
 import { classifyCa } from "@rhea/etcd/files";
 import { KeyspaceState, clientSettingsOf, weightOf, type KeyspaceInfo } from "@rhea/proto";
 import { print, requireConfirmation, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
-import { bytesText } from "../output.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 
 const DELETION_POLL_MS = 100;

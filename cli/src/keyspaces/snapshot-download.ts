@@ -3,12 +3,11 @@ import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, unlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RheaError } from "@rhea/common";
+import { RheaError, bytesText } from "@rhea/common";
 import { readSnapshot, type Snapshot } from "@rhea/etcd/files";
 import { Empty, SnapshotResponse } from "@rhea/proto/etcd";
 import type { CommandContext } from "../commands/context.js";
 import { progressBar, type Progress } from "../diagnostics.js";
-import { bytesText } from "../output.js";
 import type { EtcdClient } from "./etcd-client.js";
 import { currentHeader } from "./etcd-reads.js";
 

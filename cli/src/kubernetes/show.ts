@@ -1,9 +1,10 @@
 /** `kubectl rhea status`, `plan` and `explain`. They read only Kubernetes, so they work while the cluster is down. */
+import { durationText, renderTable } from "@rhea/common";
 import type { Condition, RheaStore, StoreStatus } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
 import { describeStandby } from "@rhea/resources";
 import { printText } from "../commands/context.js";
-import { durationText, renderDocument, renderTable, write } from "../output.js";
+import { renderDocument, write } from "../output.js";
 import {
   findRheaCluster,
   findRheaStore,

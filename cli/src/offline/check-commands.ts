@@ -2,7 +2,7 @@
  * `rheactl offline data verify` and `offline region list`. In their output, `kept` is data retained from a removed
  * replica, and `stray` is orphaned rows.
  */
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, bytesText, fromLatin1, keyText, renderTable } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { peerRoleName } from "@rhea/client";
 import { inspectLog } from "@rhea/raft/offline";
@@ -14,7 +14,7 @@ import {
   type StoppedRegion,
 } from "@rhea/store/offline";
 import { warn, type Reporting } from "../diagnostics.js";
-import { bytesText, keyText, renderDocument, renderTable, write } from "../output.js";
+import { renderDocument, write } from "../output.js";
 import type { LogOptions } from "./log-commands.js";
 
 const shown = (key: string): string => keyText(fromLatin1(key));

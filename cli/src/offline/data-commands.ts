@@ -3,7 +3,7 @@
  * the log, so an export has only what this replica had applied. It warns if writes may be missing.
  */
 import { resolve } from "node:path";
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, bytesText, fromLatin1, keyText, renderTable } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { readKeyspaceRows, snapshotFile } from "@rhea/etcd/files";
 import { KeyspaceState } from "@rhea/proto";
@@ -12,7 +12,7 @@ import { withStoppedData, type StoppedReplica } from "@rhea/store/offline";
 import { withOutputFile } from "../import-export/output-file.js";
 import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
 import { warn, type Reporting } from "../diagnostics.js";
-import { bytesText, keyText, renderRecord, renderTable, write } from "../output.js";
+import { renderRecord, write } from "../output.js";
 
 /**
  * `offline data list DIR`: a stopped store's replicas, and the retained data of removed ones.

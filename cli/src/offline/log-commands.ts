@@ -3,11 +3,11 @@
  * a series of segment files, whose checksummed frames hold the records of all raft groups. Both commands print what
  * they can read before they fail for damage.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, bytesText, renderTable } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { inspectLog, readLog, type LogInspection, type ReadItem, type ReadRecord } from "@rhea/raft/offline";
 import type { Reporting } from "../diagnostics.js";
-import { bytesText, renderRecord, renderTable, write } from "../output.js";
+import { renderRecord, write } from "../output.js";
 import { withStoppedLog, type StoppedLog } from "./stopped-log.js";
 
 /** Options shared by `log verify` and `log dump`. */

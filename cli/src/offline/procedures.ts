@@ -1,7 +1,8 @@
 /** `rheactl offline procedures`. */
+import { renderTable } from "@rhea/common";
 import { readProcedures } from "@rhea/store/offline";
 import type { Reporting } from "../diagnostics.js";
-import { renderRecord, renderTable, write } from "../output.js";
+import { renderRecord, write } from "../output.js";
 
 /** Loads modules as a store would at its start. Throws INVALID_CONFIG with the file and line that would stop it. */
 export async function proceduresCheck({ cli, output }: Reporting, paths: readonly string[]): Promise<void> {

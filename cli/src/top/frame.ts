@@ -1,7 +1,7 @@
 /** One frame of `top` as lines of text. Pure. */
+import { bytesText, renderTable } from "@rhea/common";
 import type { Rates } from "@rhea/dashboard/cluster";
 import { OPERATION_HEADERS, operationRow } from "../commands/cluster.js";
-import { bytesText, renderTable } from "../output.js";
 import type { TopView } from "./view.js";
 
 interface Size {

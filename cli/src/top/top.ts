@@ -1,12 +1,11 @@
 /** `rheactl top`: polls PD and redraws the terminal. */
-import { RheaError } from "@rhea/common";
+import { RheaError, durationText } from "@rhea/common";
 import type { Admin } from "@rhea/client";
 import { scanRegions } from "@rhea/dashboard/cluster";
 import { operationJson } from "../commands/cluster.js";
 import { interruptible, isTransient, printText, wholeNumber, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import type { CliEnvironment, Screen } from "../environment.js";
-import { durationText } from "../output.js";
 import { renderFrame } from "./frame.js";
 import { viewOf, type ClusterState, type TopView } from "./view.js";
 

@@ -1,9 +1,8 @@
 /** Builds the model that `rheactl top` renders, or prints as JSON, from PD's responses. Pure. */
 import { storeStateName, type Operation, type StoreInfo } from "@rhea/client";
-import { fromLatin1 } from "@rhea/common";
+import { fromLatin1, keyText } from "@rhea/common";
 import { storeRates, sumRates, summarizeRegions, type RegionScan } from "@rhea/dashboard/cluster";
 import { describeSlowCause, isLowOnSpace } from "@rhea/proto";
-import { keyText } from "../output.js";
 
 /** PD's responses to one poll. */
 export interface ClusterState extends RegionScan {

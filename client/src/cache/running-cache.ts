@@ -3,14 +3,14 @@
  * is missed or applied twice. Each batch of changes is applied synchronously, so readers always see one instant. If the
  * watch cannot continue, the keys are listed again, and the old contents are served until the new ones replace them.
  */
-import { RheaError, fromLatin1, isInRange, sleep, toLatin1, retry, type ErrorCode } from "@rhea/common";
+import { RheaError, fromLatin1, isInRange, quoteKey, retry, sleep, toLatin1, type ErrorCode } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { CACHE_RANGE } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
 import type { CallContext } from "../calls/call-context.js";
 import { planScan } from "../calls/scan-options.js";
 import { iteratePages } from "../calls/scan-pages.js";
-import { encodeKey, encodeRange, quoteKey, type Key, type KeyRange, type Range } from "../keys.js";
+import { encodeKey, encodeRange, type Key, type KeyRange, type Range } from "../keys.js";
 import { isWithin, outsideError } from "../snapshots/bounds.js";
 import { positionOf } from "../snapshots/cut.js";
 import { ReadCall } from "../snapshots/read-call.js";

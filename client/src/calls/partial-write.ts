@@ -1,6 +1,5 @@
 /** The error of a multi-region write that failed in whole or in part. It gives the outcome of each key. */
-import { RheaError } from "@rhea/common";
-import { quoteKey } from "../keys.js";
+import { RheaError, quoteKey } from "@rhea/common";
 import type { PartFailure, Piece } from "./fan-out.js";
 
 /** How many regions, and how many keys of each outcome, the message names. */

@@ -3,10 +3,10 @@
  * match, even if the revisions agree, so it is replaced by a value that fails its check. The command is therefore built
  * only after the route lookup, when this cluster's id is known.
  */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, quoteKey, toLatin1 } from "@rhea/common";
 import { CommandKind, RangeDigest, TxnOp, highestKeyOf, isRangeCheck } from "@rhea/proto";
 import type { CommandResult, KeyValueInit } from "@rhea/proto";
-import { encodeKey, encodeValue, quoteKey, type Key, type Value } from "../keys.js";
+import { encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import { ttlOf, type CallOptions, type TtlOptions } from "../options.js";
 import { encodeVersion, parseVersion, type ParsedVersion, type Version } from "../version.js";
 import { crossRegionOperation } from "./atomic-command.js";

@@ -2,10 +2,10 @@
  * Renews and releases a lock by its handle, without a `Lock` object. The handle encodes the acquirer id and claim
  * number by which the stores know the grant.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, quoteKey } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
-import { encodeKey, quoteKey, type Key } from "../keys.js";
+import { encodeKey, type Key } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { decodeToken, encodeToken } from "../token.js";
 import { TRUSTED_RATIO } from "./held-lease.js";

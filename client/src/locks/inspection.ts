@@ -1,10 +1,10 @@
 /** The calls on other clients' locks: watching, listing and breaking them. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, quoteKey, toLatin1 } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS, ReadKind } from "@rhea/proto";
 import { LockOwner as WireOwner, type KeyValue, type ReadResult } from "@rhea/proto";
 import { commandResult, encodeCommand, readResult, send, type CallContext } from "../calls/call-context.js";
 import { scanNamespace } from "../calls/namespace-scan.js";
-import { detach, encodeKey, encodeRange, quoteKey, type Key, type KeyRange } from "../keys.js";
+import { detach, encodeKey, encodeRange, type Key, type KeyRange } from "../keys.js";
 import { numberOption } from "../option-range.js";
 import type { CallOptions } from "../options.js";
 import type { Operation } from "../sending/operation.js";

@@ -1,10 +1,10 @@
 /** Renews the TTL of a key, once or for as long as the caller lives. */
-import { RheaError, toLatin1, type ErrorCode } from "@rhea/common";
+import { RheaError, quoteKey, toLatin1, type ErrorCode } from "@rhea/common";
 import { CommandKind, LIMITS, LOCK_LIMITS } from "@rhea/proto";
 import { mismatch } from "../arguments/checks.js";
 import { commandResult, encodeCommand, send, type CallContext } from "../calls/call-context.js";
 import { revisionIn } from "../calls/transaction-command.js";
-import { encodeKey, quoteKey, type Key } from "../keys.js";
+import { encodeKey, type Key } from "../keys.js";
 import { numberOption } from "../option-range.js";
 import type { CallOptions } from "../options.js";
 import type { Operation } from "../sending/operation.js";

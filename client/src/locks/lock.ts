@@ -6,12 +6,11 @@
  * renewal or release names its claim, so one that arrives late cannot affect a later grant.
  */
 import { EventEmitter } from "node:events";
-import { RheaError, sleep, type ErrorCode, type Rng, type TimerHandle } from "@rhea/common";
+import { RheaError, quoteKey, sleep, type ErrorCode, type Rng, type TimerHandle } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
 import { ACQUIRE, CALL } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
 import type { CallContext } from "../calls/call-context.js";
-import { quoteKey } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import { encodeHandle, type DetachedLock } from "./detached-lock.js";
 import { HeldLease, type HeldLeaseOptions } from "./held-lease.js";

@@ -1,6 +1,5 @@
 /** Records an operation's failed attempts, and builds from them the error that the caller sees. */
-import { RheaError, fromLatin1, type ErrorCode } from "@rhea/common";
-import { quoteKey } from "../keys.js";
+import { RheaError, fromLatin1, quoteKey, type ErrorCode } from "@rhea/common";
 import type { Operation } from "./operation.js";
 
 const MAX_KINDS = 8;

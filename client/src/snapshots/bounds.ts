@@ -1,6 +1,6 @@
 /** Refuses reads outside the range of a snapshot or cache. */
-import { RheaError, coversRange, fromLatin1 } from "@rhea/common";
-import { quoteKey, type Range } from "../keys.js";
+import { RheaError, coversRange, fromLatin1, quoteKey } from "@rhea/common";
+import type { Range } from "../keys.js";
 
 /** Whether the first range is not empty and lies within the second. */
 export function isWithin({ start, end }: Range, range: Range): boolean {

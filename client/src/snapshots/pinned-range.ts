@@ -3,12 +3,12 @@
  * this object renews until it is closed or reaches `maxAgeMs`. The owner must close it, because its timer keeps the
  * process alive. Reads reject after that.
  */
-import { RheaError, isInRange, toLatin1, type TimerHandle } from "@rhea/common";
+import { RheaError, isInRange, quoteKey, toLatin1, type TimerHandle } from "@rhea/common";
 import { SNAPSHOT_LIMITS, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import type { ScanPlan } from "../calls/scan-options.js";
 import { readPageAt, type Page } from "../calls/scan-pages.js";
-import { quoteKey, type Range } from "../keys.js";
+import type { Range } from "../keys.js";
 import { isWithin, outsideError } from "./bounds.js";
 import { takeCut } from "./cut.js";
 import { ExpiryGroups } from "./expiry-groups.js";

@@ -1,5 +1,5 @@
 /** One run of a transaction's callback: gives it `tx`, buffers its writes, and commits them if its reads still hold. */
-import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, quoteKey, toLatin1 } from "@rhea/common";
 import { TxnOp, TxnResult } from "@rhea/proto";
 import { INTERACTIVE_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
@@ -21,7 +21,7 @@ import {
   versionIn,
   type TransactionEntry,
 } from "../calls/transaction-command.js";
-import { encodeKey, quoteKey, type Key, type KeyRange, type Value } from "../keys.js";
+import { encodeKey, type Key, type KeyRange, type Value } from "../keys.js";
 import type { TtlOptions } from "../options.js";
 import type { Version } from "../version.js";
 import type { Deadline } from "./deadline.js";

@@ -3,12 +3,12 @@
  * earlier keys again, at the same instant. If one has changed, the run ends before it sees the new key. Once it has
  * scanned, the stores confirm each further read instead, by a transaction of checks. Keys are Latin-1.
  */
-import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, quoteKey, toLatin1 } from "@rhea/common";
 import { TRANSACTION_LIMITS, TxnOp, TxnResult, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import type { Entry, ScanPlan } from "../calls/scan-options.js";
 import { sendTransaction, type TransactionEntry } from "../calls/transaction-command.js";
-import { quoteKey, type Range } from "../keys.js";
+import type { Range } from "../keys.js";
 import { ReadCall } from "../snapshots/read-call.js";
 import { readRows } from "../snapshots/read-rows.js";
 import type { Deadline } from "./deadline.js";

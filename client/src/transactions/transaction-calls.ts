@@ -4,9 +4,8 @@
  * because a failed commit may have been applied. Before a retry, the transaction queues for the contended keys
  * (reservations), so that a slow callback does not always lose to a fast one.
  */
-import { fromLatin1, backoffMs, type Rng } from "@rhea/common";
+import { backoffMs, fromLatin1, quoteKey, type Rng } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";
-import { quoteKey } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { CallbackRun, type TransactionCallback } from "./callback-run.js";
 import { Deadline } from "./deadline.js";

@@ -2,10 +2,9 @@
  * Groups rows into batches and keeps a few in flight, so that reading the source, replication and apply overlap.
  * Batches may be applied in any order, so call `flush` before sending rows that depend on earlier ones.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, quoteKey } from "@rhea/common";
 import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
-import { quoteKey } from "../state/load-checks.js";
 
 /** With more in flight, a store's copies outlive its minor collections, and each full one marks the whole index. */
 const BATCH_BYTES = 512 << 10;

@@ -1,9 +1,8 @@
 /** Finds what a new keyspace could not hold, or its clients could not write, before anything is copied. */
-import { RheaError } from "@rhea/common";
+import { RheaError, quoteKey } from "@rhea/common";
 import { KEYSPACE_SETTINGS, toBytes, type KeyspaceSettingsInit } from "@rhea/proto";
 import { KeyValue, StoredRole, StoredUser } from "@rhea/proto/etcd";
 import { ALARM_RATIO } from "../state/keyspace-state.js";
-import { quoteKey } from "../state/load-checks.js";
 import { ROW_OVERHEAD } from "../state/rows.js";
 import { MAX_ROW_BYTES } from "./batch-sender.js";
 import type { LoadSource } from "./load-keyspace.js";

@@ -13,11 +13,6 @@ export const invalid = ({ name }: ManageKeyspaceRequest, why: string): EtcdError
 export const refused = ({ name }: ManageKeyspaceRequest, why: string): EtcdError =>
   new EtcdError(CODE.failedPrecondition, `keyspace ${name}: ${why}`);
 
-/** Quotes the start of a key for a message. */
-export function quoteKey(key: Uint8Array): string {
-  return JSON.stringify(Buffer.from(key.subarray(0, 200)).toString());
-}
-
 export function requireLoading({ record }: KeyspaceState, request: ManageKeyspaceRequest): void {
   if (record.state !== Phase.KEYSPACE_LOADING || record.id !== request.id)
     throw refused(request, "it is not being loaded");

@@ -2,7 +2,7 @@
  * Replays an etcd's history into a loading keyspace, with its revisions, and records the cutover that may open the
  * keyspace. See docs/internals/migration.md.
  */
-import { EMPTY_BYTES, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, quoteKey, toLatin1 } from "@rhea/common";
 import { KEYSPACE_LOAD_LIMITS, type ManageKeyspaceRequest, type ReplayPosition } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { decode } from "../status.js";
@@ -10,7 +10,7 @@ import type { Work } from "../work.js";
 import { compactTo } from "./compaction.js";
 import { liveAt } from "./key-index.js";
 import type { KeyspaceState, Lease } from "./keyspace-state.js";
-import { invalid, isValidPut, quoteKey, refused, requireLoading, requireRoom } from "./load-checks.js";
+import { invalid, isValidPut, refused, requireLoading, requireRoom } from "./load-checks.js";
 import { NO_END } from "./span.js";
 import { prefetchBatches } from "./version-prefetcher.js";
 

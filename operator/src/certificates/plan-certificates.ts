@@ -27,6 +27,7 @@
  *   replaced, and `drop` stops accepting them as it does an old CA's. Without an issuer, `drop` removes the key.
  * - The CA Secret is unreadable or inconsistent: the phase is `damaged`, and nothing is written.
  */
+import { durationText } from "@rhea/common";
 import { defined } from "../defined.js";
 import type { Authority } from "./authority.js";
 import { isSameAuthority, readAuthority, readUserCa, trustOf } from "./authority.js";
@@ -81,12 +82,6 @@ type UserCa =
 
 /** The minimum requeue delay in ms, so that an overdue but blocked renewal does not spin. */
 const MIN_REQUEUE_MS = 10_000;
-
-/** Days or hours, for reasons. */
-function formatDuration(ms: number): string {
-  const hours = ms / 3_600_000;
-  return Math.abs(hours) >= 48 ? `${(hours / 24).toFixed(0)} days` : `${hours.toFixed(1)} hours`;
-}
 
 function checkUserCa({ userCa, userCaError, nowMs, issuer }: CertificateInput): UserCa {
   if (issuer !== undefined) {
@@ -218,7 +213,7 @@ function rotationReason(
   if (active.keyPem === undefined) return `the key of ${active.info.subject} is not here`;
   if (old.length > 0) return undefined; // one change at a time
   if (caRenewalTimeMs(active, input.policy) <= input.nowMs) {
-    return `${active.info.subject} has ${formatDuration(active.info.notAfterMs - input.nowMs)} left`;
+    return `${active.info.subject} has ${durationText(active.info.notAfterMs - input.nowMs)} left`;
   }
   const isRequested = input.rotateCa !== undefined && input.ca?.annotations[ANNOTATIONS.rotatedCa] !== input.rotateCa;
   return isRequested ? `annotation rheakv.io/rotate-ca is ${JSON.stringify(input.rotateCa)}` : undefined;

@@ -1,4 +1,5 @@
 /** How the user invokes Rhea's commands, for hints and error messages. */
+import { shellLine } from "@rhea/common";
 export interface CommandNames {
   readonly start: string;
   /** The form of `start` that options can follow. */
@@ -16,15 +17,10 @@ export const INSTALLED_COMMANDS: CommandNames = { start: "rhea", startWithOption
 
 /** Returns the launcher's command line with these arguments, ready to paste into a POSIX shell. */
 export function startCommand(names: CommandNames, ...args: readonly string[]): string {
-  return args.length === 0 ? names.start : [names.startWithOptions, ...args.map(quote)].join(" ");
+  return args.length === 0 ? names.start : `${names.startWithOptions} ${shellLine(args)}`;
 }
 
 /** As {@link startCommand}, for `rheactl`. */
 export function rheactlCommand(names: CommandNames, ...args: readonly string[]): string {
-  return [names.rheactl, ...args.map(quote)].join(" ");
-}
-
-/** Quotes a word for a POSIX shell, if necessary. */
-export function quote(word: string): string {
-  return /^[\w./:,@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return `${names.rheactl} ${shellLine(args)}`.trimEnd();
 }

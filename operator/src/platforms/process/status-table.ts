@@ -1,8 +1,9 @@
 /** Renders a local cluster's status table and usage hints for the terminal. */
 import { relative } from "node:path";
+import { renderTable, shellLine } from "@rhea/common";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import { describeStandby } from "../../api/index.js";
-import { CHECKOUT_COMMANDS, quote, rheactlCommand, startCommand } from "./command-names.js";
+import { CHECKOUT_COMMANDS, rheactlCommand, startCommand } from "./command-names.js";
 import type { LocalStatus, ProcessRow } from "./local-status.js";
 import { localAddress } from "./ports.js";
 
@@ -12,7 +13,7 @@ const FIRST_PATH = HEADINGS.indexOf("DATA");
 /** Any store serves every keyspace, and three fit in a line. */
 const ENDPOINTS_SHOWN = 3;
 /** Suggested for `rheactl keyspace proxy`. */
-const PROXY_ADDRESS = quote(localAddress(23_790));
+const PROXY_ADDRESS = shellLine([localAddress(23_790)]);
 
 /**
  * Renders a cluster as lines: a heading, one row per process, what is planned, what is wrong. Pure.
@@ -63,7 +64,7 @@ export function renderHints(
   const etcd =
     endpoints.length === 0
       ? []
-      : ["it speaks etcd too:", `  etcdctl --endpoints=${quote(endpoints.join(","))} put a 1`];
+      : ["it speaks etcd too:", `  etcdctl --endpoints=${shellLine([endpoints.join(",")])} put a 1`];
   const keyspaces = keyspaceHints(status, rheactl);
   if (file === undefined) return [found, alone, ...keyspaces, "", "to try:", first, ...etcd];
   const victim = status.processes.find(({ role, pid }) => role === "store" && pid !== undefined);
@@ -95,7 +96,7 @@ function problemLines(problem: string, columns: number): readonly string[] {
 
 function gatewayLines({ gateway }: LocalStatus): readonly string[] {
   if (gateway === undefined) return [];
-  const key = quote(`${gateway.url}/v1/kv/a`);
+  const key = shellLine([`${gateway.url}/v1/kv/a`]);
   return ["", `HTTP API: ${gateway.url}`, `  curl -X PUT -d 1 ${key} && curl ${key}`];
 }
 
@@ -129,21 +130,15 @@ function cells(row: ProcessRow, from: string): readonly string[] {
 
 function renderProcesses(rows: readonly (readonly string[])[], columns: number): readonly string[] {
   const fits = (lines: readonly string[]) => lines.every((line) => line.length <= columns);
-  const upTo = (end: number) => renderTable(rows.map((row) => row.slice(0, end)));
-  const whole = renderTable(rows);
+  const upTo = (end: number) => linesOf(rows.map((row) => row.slice(0, end)));
+  const whole = linesOf(rows);
   if (fits(whole)) return whole;
   const paths = rows.map((row) => [row[0] ?? "", ...row.slice(FIRST_PATH)]);
   // If the table is too wide, drop the ETCD column, whose addresses also appear in the hints.
   const first = fits(upTo(FIRST_PATH)) ? upTo(FIRST_PATH) : upTo(HEADINGS.indexOf("ETCD"));
-  return [...first, "", ...renderTable(paths)];
+  return [...first, "", ...linesOf(paths)];
 }
 
-function renderTable(rows: readonly (readonly string[])[]): readonly string[] {
-  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  return rows.map((row) =>
-    row
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-      .join("  ")
-      .trimEnd(),
-  );
+function linesOf([headers = [], ...rows]: readonly (readonly string[])[]): string[] {
+  return renderTable(headers, rows).trimEnd().split("\n");
 }

@@ -27,7 +27,9 @@ async function restore(
     ...fakeClient(values),
     scan: async () => (emptyScans-- > 0 ? [] : [...values]).map(([key, value]) => ({ key: Buffer.from(key), value })),
     deleteAll: async (keys: Buffer[]) => keys.forEach((key) => values.delete(String(key))),
-    admin: { clusterInfo: async () => ({ clusterId: 7, featureLevel: FEATURE_LEVEL, restore: null }) },
+    admin: {
+      clusterInfo: async () => ({ clusterId: 7, bootstrappedAt: 1, featureLevel: FEATURE_LEVEL, restore: null }),
+    },
   } as unknown as RheaClient;
   const targets: Target[] = [];
   const connect = async (target: Target) => {

@@ -44,7 +44,7 @@ interface Attempt {
 }
 
 /**
- * `take` throws UNAVAILABLE if no store answers, VERSION_UNSUPPORTED if one is too old, OPERATION_REFUSED during a
+ * `take` throws UNAVAILABLE if no store answers, OPERATION_REFUSED during a
  * restore or a drill, PERMISSION_DENIED or CANCELLED. `close` ends the connections to the stores, and leaves
  * `admin` open.
  */

@@ -1,6 +1,6 @@
 /** The connections to a cluster's stores. PD lists the stores, and its last list serves while it is down. */
 import type { Admin } from "@rhea/client";
-import { RheaError, isUnknownCall, type Net, type RpcChannel } from "@rhea/common";
+import { RheaError, type Net, type RpcChannel } from "@rhea/common";
 import { BackupMethods, STANDBY_GATE } from "@rhea/proto";
 
 const REFRESH_TIMEOUT_MS = 1_000;
@@ -54,7 +54,7 @@ export class StoreConnections {
     }
   }
 
-  /** Returns the stores that answer in time. Throws if a store is too old for backups, or refuses the caller. */
+  /** Returns the stores that answer in time. Throws if a store refuses the caller. */
   async probe(timeoutMs: number): Promise<{ reachable: StoreConnection[]; failures: string[] }> {
     const reachable: StoreConnection[] = [];
     const failures: string[] = [];
@@ -66,10 +66,6 @@ export class StoreConnections {
       } catch (cause) {
         const error = RheaError.from(cause);
         if (error.code === "PERMISSION_DENIED") throw error;
-        if (isUnknownCall(error))
-          throw new RheaError("VERSION_UNSUPPORTED", `${store} does not support backups: upgrade all stores first`, {
-            cause,
-          });
         failures.push(`${store}: ${error.message}`);
       }
     });

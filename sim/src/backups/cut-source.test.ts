@@ -103,12 +103,4 @@ describe("the cut source", () => {
     cluster.members[0]?.kill();
     await assert.rejects(take(), refusal);
   });
-
-  it("names a store that is too old for backups", async () => {
-    const [store = assert.fail()] = cluster.stores();
-    const address = store.running?.address ?? "";
-    store.kill();
-    await processEnvironment(cluster, store.node).net.createServer().listen(address);
-    await assert.rejects(take(), { code: "VERSION_UNSUPPORTED", message: /s1:7410 does not support backups/ });
-  });
 });

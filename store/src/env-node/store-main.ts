@@ -49,7 +49,6 @@ function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): 
 
 async function runStore(config: StoreConfig, procedures: readonly Procedure[], context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
-  if (config.warmUpEntries > 0) logger.log("warn", "warmUpEntries no longer has an effect: remove it", {});
   const audit = auditLogOf(config, logger);
   const { net: unaudited, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger, audit);
   const net = auditedNet(unaudited, audit);

@@ -151,13 +151,6 @@ export const STORE_CONFIG = {
     doc: "bytes of LevelDB's write buffer",
   },
   "leveldb.compression": { type: "boolean", default: true, doc: "whether LevelDB compresses blocks" },
-  warmUpEntries: {
-    type: "integer",
-    default: 0,
-    min: 0,
-    max: 100_000,
-    doc: "deprecated: has no effect, and logs a warning if set",
-  },
   "shutdown.transferMs": {
     type: "integer",
     default: 3_000,

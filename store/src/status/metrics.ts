@@ -271,11 +271,6 @@ export const STORE_METRICS = [
     ({ engine }) => Object.entries(engine.admission.totals).map(([kind, { rejected }]) => [kind, rejected] as const),
     "kind",
   ),
-  counter(
-    "admission_throttled_seconds_total",
-    "Always 0, because stores do not pause busy tenants. Kept for existing dashboards",
-    () => 0,
-  ),
   gauge(
     "admission_memory_bytes",
     "Estimated memory of all tenants' requests, responses and watchers",

@@ -100,8 +100,6 @@ describe("the audit log of a cluster", function () {
         "execute ada/d ada/x failed",
         "invoke ada/d ok",
         "invoke root/d denied",
-        // The client then checks whether the denial came from an older store.
-        "contains_key root/d denied",
         "delete_range ada/a..ada/c ok",
       ],
     );

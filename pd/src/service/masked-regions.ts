@@ -5,11 +5,16 @@
 import { intersection, overlaps, prefixEnd, toLatin1, type Caller } from "@rhea/common";
 import { RouteMask, type Grant } from "@rhea/proto";
 import type { ClusterView, RegionView } from "../cluster/index.js";
+import type { Coordinator } from "./coordinator.js";
 
 type Lookups = Pick<ClusterView["regions"], "get" | "find" | "scan">;
 
-export function regionsFor({ regions, settings }: ClusterView, caller: Caller | undefined): Lookups {
-  if (caller?.role !== "client") return regions;
+/** From this level on every store answers at a placeholder route. An older one shows users its regions anyway. */
+const PLACEHOLDERS_LEVEL = 13;
+
+export function regionsFor(coordinator: Coordinator, caller: Caller | undefined): Lookups {
+  const { regions, settings } = coordinator.cluster;
+  if (caller?.role !== "client" || coordinator.featureLevel() < PLACEHOLDERS_LEVEL) return regions;
   const grants = settings.users.find(({ name }) => name === caller.name)?.grants ?? [];
   return maskRegions(regions, new RouteMask(grants.map(rangeOf)));
 }

@@ -29,7 +29,7 @@ const MAX_PREFETCH = 1000;
 /** Finds a region by key or id, with up to `prefetch` that follow it. */
 export function getRegion(coordinator: Coordinator, request: GetRegionRequest, caller?: Caller): GetRegionResponseInit {
   requireBootstrapped(coordinator);
-  const regions = regionsFor(coordinator.cluster, caller);
+  const regions = regionsFor(coordinator, caller);
   const key = toLatin1(request.key);
   const { regionId } = request;
   const region = regionId === 0 ? regions.find(key) : regions.get(regionId);
@@ -52,11 +52,7 @@ export function scanRegions(
 ): ScanRegionsResponseInit {
   requireBootstrapped(coordinator);
   const limit = request.limit === 0 ? DEFAULT_SCAN : Math.min(request.limit, MAX_SCAN);
-  const regions = regionsFor(coordinator.cluster, caller).scan(
-    toLatin1(request.startKey),
-    toLatin1(request.endKey),
-    limit,
-  );
+  const regions = regionsFor(coordinator, caller).scan(toLatin1(request.startKey), toLatin1(request.endKey), limit);
   const nowMs = coordinator.nowMs();
   const health = request.withHealth ? regions.map((region) => regionHealth(region, coordinator.cluster, nowMs)) : [];
   return { ...routesResponse(regions, coordinator), health };

@@ -143,8 +143,12 @@ function addWriteCommands(program: Command, run: Runner): void {
     .option("--base64", "the value or file is in base64; the key is not")
     .option("--if-absent", "fail with ALREADY_EXISTS if the key has a value")
     .option("--if-version <version>", "fail with CONDITION_FAILED unless the key has this version")
-    .option("--ttl <time>", "expire after this time, such as 30s, 1h30m or 7d; default: never")
-    .option("--keep-ttl", "keep the key's expiry, if it has one")
+    .option(
+      "--ttl <time>",
+      "expire after this time, such as 30s, 1h30m or 7d; default: never, or as before with --if-version",
+    )
+    .option("--keep-ttl", "keep the key's expiry; exit code 1 if the key is absent")
+    .option("--no-keep-ttl", "make the key permanent, even with --if-version")
     .action(run(put));
   program
     .command("append <key> [value]")
@@ -243,8 +247,12 @@ function addTxnCommand(program: Command, run: Runner): void {
     .command("txn <operations...>")
     .description(`run operations atomically: ${TXN_OPERATIONS}; exit code 1 if a check fails`)
     .option("--base64", "values are given and printed in base64; keys are not")
-    .option("--ttl <time>", "the keys that it puts expire after this time; default: never")
-    .option("--keep-ttl", "the keys that it puts keep their expiry, if they have one")
+    .option(
+      "--ttl <time>",
+      "the keys that it puts expire after this time; default: never, or as before if it checks or gets them",
+    )
+    .option("--keep-ttl", "the keys that it puts keep their expiry; exit code 1 if one is absent")
+    .option("--no-keep-ttl", "the keys that it puts become permanent")
     .option("--with-version", "also print the versions that it read and wrote")
     .action(run(txn));
 }

@@ -86,18 +86,19 @@ export interface CallOptions {
 export interface WriteOptions extends CallOptions {
   /**
    * The written values expire after this many ms: a whole number, at most ten years. Never sooner; later by as long as
-   * their region was down. Default: they never expire, whatever the key had before; `merge` alone keeps that.
+   * their region was down. Infinity: they never expire. By default, a plain put makes its key permanent, and an update
+   * keeps the key's expiry: `merge`, `getAndPut`, a comparison, or a put with a `version`.
    */
   readonly ttlMs?: number | undefined;
 }
 
-/** The TTL that a put gives its key. Without either option the key never expires. */
+/** The TTL that a put gives its key. */
 export interface TtlOptions {
   /** As in {@link WriteOptions}. */
   readonly ttlMs?: number | undefined;
   /**
-   * Default false. True, in place of `ttlMs`: the key keeps its expiry, including all renewals. An absent key is
-   * created without a TTL.
+   * True, in place of `ttlMs`: the key keeps its expiry, including all renewals. If the key is absent, the call rejects
+   * with NOT_FOUND. False: it does not, even in an update.
    */
   readonly keepTtl?: boolean | undefined;
 }
@@ -151,7 +152,13 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
 
 /** The TTL of a write, undefined for none. Throws INVALID_ARGUMENT. */
 export function ttlOf(options: WriteOptions | undefined): number | undefined {
+  if (options?.ttlMs === Infinity) return undefined;
   return integerOption(options?.ttlMs, "ttlMs", undefined, 1, LIMITS.ttlMs);
+}
+
+/** Whether a write asks for a permanent key, as opposed to saying nothing about its TTL. */
+export function clearsTtl(options: TtlOptions | undefined): boolean {
+  return options?.ttlMs === undefined ? options?.keepTtl === false : options.ttlMs === Infinity;
 }
 
 /** The time for a call. Throws INVALID_ARGUMENT. */

@@ -163,6 +163,8 @@ describe("coordination on a cluster", function () {
     for (const [line, code] of [
       ["put kept 1 --keep-ttl", 0],
       ["txn max-ttl kept 1h put kept 2 --keep-ttl", 0],
+      ["txn check kept 2 put kept 2", 0],
+      ["put absent 1 --keep-ttl", 1],
       ["txn max-ttl kept 1m del kept", 1],
       ["put kept 3 --keep-ttl --if-absent", 2],
     ] as const)

@@ -12,7 +12,7 @@ const heldArb = fc.option(fc.constantFrom("1", "2", "3", "1,2", "2,1"), { nil: n
 
 const opArb = (keys: readonly string[]): fc.Arbitrary<RegisterOp> => {
   const key = fc.constantFrom(...keys);
-  const ttlMs = fc.constantFrom(undefined, 5);
+  const ttlMs = fc.constantFrom(undefined, 5, Infinity);
   return fc.oneof(
     fc.record({ kind: fc.constantFrom("get", "contains", "ttl"), key }),
     fc.record({ kind: fc.constant("put" as const), key, value: valueArb, ttlMs }),
@@ -36,8 +36,10 @@ function answersOf(ops: readonly RegisterOp[]): RegisterResult[] {
     const set = (value: string | null): void => {
       if (value === null) held.delete(op.key);
       else held.set(op.key, value);
-      if ("ttlMs" in op && op.ttlMs !== undefined && op.value !== null) ttls.set(op.key, op.value);
-      else if (op.kind !== "merge" && !("keepTtl" in op)) ttls.delete(op.key);
+      const ttlMs = "ttlMs" in op ? op.ttlMs : undefined;
+      if (value === null || ttlMs === Infinity) ttls.delete(op.key);
+      else if (ttlMs !== undefined && "value" in op) ttls.set(op.key, op.value ?? "");
+      else if (op.kind === "put" && !("keepTtl" in op)) ttls.delete(op.key);
     };
     switch (op.kind) {
       case "get":
@@ -47,8 +49,8 @@ function answersOf(ops: readonly RegisterOp[]): RegisterResult[] {
       case "ttl":
         return held.has(op.key) ? ttls.has(op.key) : null;
       case "put":
-        set(op.value);
-        return null;
+        if (!("keepTtl" in op) || before !== null) set(op.value);
+        return "keepTtl" in op ? before !== null : null;
       case "merge":
         set([before, op.value].filter((part) => part !== null).join());
         return null;

@@ -714,6 +714,7 @@ export interface KeyValue {
   ttlMs: number;
   ops: number;
   revision: number;
+  mustExist: boolean;
   expiryGroup: string;
   expired: boolean;
 }
@@ -725,6 +726,7 @@ export interface KeyValueInit {
   readonly ttlMs?: number | undefined;
   readonly ops?: number | undefined;
   readonly revision?: number | undefined;
+  readonly mustExist?: boolean | undefined;
   readonly expiryGroup?: string | undefined;
   readonly expired?: boolean | undefined;
 }
@@ -754,10 +756,12 @@ export declare const RangeSummary: MessageCodec<RangeSummary, RangeSummaryInit>;
 export interface TxnValue {
   value: Uint8Array | null;
   revision: number;
+  ttlMs: number;
 }
 export interface TxnValueInit {
   readonly value?: Uint8Array | null | undefined;
   readonly revision?: number | undefined;
+  readonly ttlMs?: number | undefined;
 }
 export declare const TxnValue: MessageCodec<TxnValue, TxnValueInit>;
 export interface TxnResult {
@@ -961,6 +965,7 @@ export interface Command {
   txn: TxnStep | null;
   handler: string;
   idempotency: Idempotency | null;
+  clearTtl: boolean;
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -987,6 +992,7 @@ export interface CommandInit {
   readonly txn?: TxnStepInit | null | undefined;
   readonly handler?: string | undefined;
   readonly idempotency?: IdempotencyInit | null | undefined;
+  readonly clearTtl?: boolean | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
 export interface Idempotency {

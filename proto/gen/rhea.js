@@ -1231,6 +1231,7 @@ function readKeyValue(r) {
   let $ttlMs = 0;
   let $ops = 0;
   let $revision = 0;
+  let $mustExist = false;
   let $expiryGroup = "";
   let $expired = false;
   while (r.pos < r.len) {
@@ -1243,14 +1244,15 @@ function readKeyValue(r) {
       case 40: $ttlMs = r.uint64(); break;
       case 48: $ops = r.uint32(); break;
       case 56: $revision = r.uint64(); break;
+      case 64: $mustExist = r.bool(); break;
       case 114: $expiryGroup = r.stringVerify(); break;
       case 120: $expired = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision, expiryGroup: $expiryGroup, expired: $expired };
+  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision, mustExist: $mustExist, expiryGroup: $expiryGroup, expired: $expired };
 }
-function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision, expiryGroup: $expiryGroup, expired: $expired }, w = new Writer()) {
+function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision, mustExist: $mustExist, expiryGroup: $expiryGroup, expired: $expired }, w = new Writer()) {
   if ($key != null && $key.length > 0) w.uint32(10).bytes($key);
   if ($value != null && $value.length > 0) w.uint32(18).bytes($value);
   if ($expect != null) w.uint32(26).bytes($expect);
@@ -1258,6 +1260,7 @@ function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $rem
   if ($ttlMs != null && $ttlMs !== 0) w.uint32(40).uint64($ttlMs);
   if ($ops != null && $ops !== 0) w.uint32(48).uint32($ops);
   if ($revision != null && $revision !== 0) w.uint32(56).uint64($revision);
+  if ($mustExist != null && $mustExist !== false) w.uint32(64).bool($mustExist);
   if ($expiryGroup != null && $expiryGroup !== "") w.uint32(114).string($expiryGroup);
   if ($expired != null && $expired !== false) w.uint32(120).bool($expired);
   return w;
@@ -1289,19 +1292,22 @@ export const RangeSummary = { encode: writeRangeSummary, decode: (bytes) => read
 function readTxnValue(r) {
   let $value = null;
   let $revision = 0;
+  let $ttlMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $value = r.bytes(); break;
       case 16: $revision = r.uint64(); break;
+      case 24: $ttlMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value, revision: $revision };
+  return { value: $value, revision: $revision, ttlMs: $ttlMs };
 }
-function writeTxnValue({ value: $value, revision: $revision }, w = new Writer()) {
+function writeTxnValue({ value: $value, revision: $revision, ttlMs: $ttlMs }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($revision != null && $revision !== 0) w.uint32(16).uint64($revision);
+  if ($ttlMs != null && $ttlMs !== 0) w.uint32(24).uint64($ttlMs);
   return w;
 }
 export const TxnValue = { encode: writeTxnValue, decode: (bytes) => readTxnValue(readerOf(bytes)) };
@@ -1650,6 +1656,7 @@ function readCommand(r) {
   let $ifRevision = null;
   let $handler = "";
   let $idempotency = null;
+  let $clearTtl = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1677,12 +1684,13 @@ function readCommand(r) {
       case 200: $ifRevision = r.uint64(); break;
       case 210: $handler = r.stringVerify(); break;
       case 322: { const end = r.enter(); $idempotency = readIdempotency(r); r.leave(end); break; }
+      case 328: $clearTtl = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler, idempotency: $idempotency };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler, idempotency: $idempotency }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1707,6 +1715,7 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($ifRevision != null) w.uint32(200).uint64($ifRevision);
   if ($handler != null && $handler !== "") w.uint32(210).string($handler);
   if ($idempotency != null) writeIdempotency($idempotency, w.uint32(322).fork()).ldelim();
+  if ($clearTtl != null && $clearTtl !== false) w.uint32(328).bool($clearTtl);
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };

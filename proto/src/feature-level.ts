@@ -19,6 +19,9 @@ export const RESTORE_CHECK_LEVEL = 13;
 /** From this level on a deleted keyspace leaves its revision for the next of that name. */
 export const FORMER_REVISION_LEVEL = 13;
 
+/** From here on, an update keeps its key's TTL, and a put with `must_exist` creates no key. */
+export const KEPT_TTLS_LEVEL = 13;
+
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored
  * data may be of lower levels, which only the folder `legacy` names.

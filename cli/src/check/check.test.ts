@@ -88,7 +88,9 @@ describe("rheactl check", () => {
     assert.match(witness.join("\n"), /the round before: next/);
   });
 
-  const WRITES = MIX_COMMANDS.filter((name) => /put|merge|delete|(get|reset)Sequence/i.test(name));
+  const WRITES = MIX_COMMANDS.filter(
+    (name) => /put|merge|delete|(get|reset)Sequence/i.test(name) && name !== "putKeepingTtl",
+  );
   for (const lost of [...WRITES, "unlock"]) {
     it(`catches a store that answers ${lost} and forgets it`, async () => {
       store.serve = ({ name }, apply) => {

@@ -128,7 +128,13 @@ class Rounds {
     const prefix = `${scratch.prefix}${this.#mixes++}/`;
     const keys = this.#callers.map((_, at) => `${prefix}${String(at).padStart(2, "0")}`);
     const now = () => this.#elapsedMs();
-    const mix = new Mix({ keys, random, clock: { monotonicMs: now, wallMs: now }, sleep: (ms) => time.sleep(ms) });
+    const mix = new Mix({
+      keys,
+      random,
+      mayBeUpgrading: true,
+      clock: { monotonicMs: now, wallMs: now },
+      sleep: (ms) => time.sleep(ms),
+    });
     this.#sequences.push(...mix.names);
     return mix;
   }

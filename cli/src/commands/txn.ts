@@ -57,11 +57,14 @@ export async function txn(
   const isBase64 = options.base64 === true;
   const operations = parseOperations(words, isBase64);
   const ttlMs = options.ttl === undefined ? undefined : durationMs(options.ttl, "--ttl");
-  const { keepTtl = false } = options;
-  if (keepTtl && ttlMs !== undefined)
+  const { keepTtl } = options;
+  if (keepTtl === true && ttlMs !== undefined)
     throw new RheaError("INVALID_ARGUMENT", "txn: --keep-ttl and --ttl are mutually exclusive");
-  if ((keepTtl || ttlMs !== undefined) && !operations.some(({ verb }) => verb === "put"))
-    throw new RheaError("INVALID_ARGUMENT", `txn: ${keepTtl ? "--keep-ttl" : "--ttl"} is given, but there is no put`);
+  if ((keepTtl !== undefined || ttlMs !== undefined) && !operations.some(({ verb }) => verb === "put"))
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `txn: ${ttlMs === undefined ? `--${keepTtl === true ? "" : "no-"}keep-ttl` : "--ttl"} is given, but there is no put`,
+    );
   const transaction = (await context.client()).atomic();
   for (const operation of operations) {
     if (operation.verb === "range") {

@@ -69,10 +69,7 @@ export class MapStore {
       get: this.#call("get", (key) => this.#read(key)),
       containsKey: this.#call("containsKey", (key) => values.has(key)),
       ttl: this.#call("ttl", (key) => (values.has(key) ? (this.#expiring.has(key) ? 1 : Infinity) : undefined)),
-      put: (key, value, options) =>
-        options?.keepTtl === true
-          ? this.#call("putKeepingTtl", (name) => void values.set(name, String(value)))(key)
-          : this.#call("put", (name) => void this.#swap(name, value, options))(key),
+      put: this.#call("put", (key, value: Value, options?: WriteOptions) => void this.#swap(key, value, options)),
       delete: this.#call("delete", (key) => void this.#swap(key, undefined)),
       getAndPut: this.#call("getAndPut", (key, value: Value, options?: WriteOptions) =>
         this.#swap(key, value, options),
@@ -146,7 +143,7 @@ export class MapStore {
     const before = this.#read(key);
     if (value === undefined) this.values.delete(key);
     else this.values.set(key, String(value));
-    if (value === undefined || options?.ttlMs === undefined) this.#expiring.delete(key);
+    if (value === undefined || (options?.ttlMs ?? Infinity) === Infinity) this.#expiring.delete(key);
     else this.#expiring.add(key);
     return before;
   }

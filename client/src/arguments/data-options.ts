@@ -67,7 +67,7 @@ const READS: readonly UnsupportedOption[] = [
 ];
 export const NO_KEEP_TTL: UnsupportedOption = {
   names: "keepTtl ignoreLease",
-  advice: "pass keepTtl to put, alone or in a transaction",
+  advice: "only put takes keepTtl; merge, getAndPut and comparisons keep the TTL anyway",
 };
 const WRITES = [ENCODING, DRY_RUN, NO_KEEP_TTL];
 const PUTS = [...WRITES, ...CONDITIONS, PREVIOUS];

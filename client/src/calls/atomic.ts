@@ -23,6 +23,7 @@ import {
   ttlCheck,
   versionCheck,
   versionIn,
+  withSettledTtls,
   type TransactionEntry,
 } from "./transaction-command.js";
 
@@ -91,7 +92,7 @@ export interface Transaction {
   checkTtl(key: Key, maxTtlMs: number): Transaction;
   /** Adds the key's value to the result. Needs only a read grant. */
   get(key: Key): Transaction;
-  /** Without `ttlMs` or `keepTtl` the key never expires. */
+  /** By default the key keeps its expiry if the transaction checks or gets it, and otherwise becomes permanent. */
   put(key: Key, value: Value, options?: TtlOptions): Transaction;
   delete(key: Key): Transaction;
   /**
@@ -190,7 +191,7 @@ function begin(ctx: CallContext): Transaction {
       get: (key) => add({ ops: TxnOp.TXN_GET, key: encodeKey(key) }),
       put: (key, value, options) => add(putOf(key, value, options)),
       delete: (key) => add(deleteOf(key)),
-      commit: (options) => commit(ctx, [...entries], options),
+      commit: async (options) => commit(ctx, withSettledTtls(entries), options),
     },
     TRANSACTION_CALLS,
   );

@@ -90,8 +90,9 @@ function run(
   ofBatch: (WriteOptions & ReadOptions) | undefined,
 ): Promise<BatchValue> {
   const ttlMs = "ttlMs" in operation ? operation.ttlMs : undefined;
-  const keepTtl = "keepTtl" in operation && operation.keepTtl === true;
-  const withTtl = ttlMs === undefined && !keepTtl ? ofBatch : { ...ofBatch, ttlMs, keepTtl };
+  const keepTtl = "keepTtl" in operation ? operation.keepTtl : undefined;
+  const own = ttlMs !== undefined || keepTtl === true ? { ttlMs, keepTtl } : keepTtl === false && { keepTtl };
+  const withTtl = own ? { ...ofBatch, ...own } : ofBatch;
   // `version: undefined` is passed on, so that the write is refused instead of becoming unconditional.
   const options = "version" in operation ? { ...withTtl, version: operation.version } : withTtl;
   switch (operation.type) {

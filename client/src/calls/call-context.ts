@@ -110,6 +110,7 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
     entries: body.entries,
     step: body.step,
     ttlMs: body.ttlMs,
+    clearTtl: body.clearTtl,
     crossRegion: body.crossRegion,
     withRevisions: body.withRevisions,
   };

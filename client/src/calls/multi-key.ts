@@ -6,10 +6,10 @@
 import { RheaError } from "@rhea/common";
 import { CommandKind, type KeyValueInit, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
-import { ttlOf, type CallOptions, type ConsistentReadOptions, type WriteOptions } from "../options.js";
+import { clearsTtl, ttlOf, type CallOptions, type ConsistentReadOptions, type WriteOptions } from "../options.js";
 import { readRows } from "../snapshots/read-rows.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
-import { commandResult, type CallContext } from "./call-context.js";
+import { type CommandBody, commandResult, type CallContext } from "./call-context.js";
 import { writeList, type EntryPiece } from "./list-write.js";
 import { sendAtomic } from "./atomic-command.js";
 import { WriteRecord } from "./partial-write.js";
@@ -53,8 +53,8 @@ export interface MultiKeyCalls {
   /** Deletes [start, end). */
   deleteRange(start: Key, end: Key, options?: CallOptions): Promise<void>;
   /**
-   * Writes all updates if all expectations hold, and says whether it did. Atomic across regions; at most 16,384 keys
-   * and 8 MiB.
+   * Writes all updates if all expectations hold, and says whether it did. Without `ttlMs` the keys keep their expiry.
+   * Atomic across regions; at most 16,384 keys and 8 MiB.
    * `perRegion`: decides and writes region by region instead; true only if all of them did. The limits then apply per
    * region.
    */
@@ -70,15 +70,21 @@ function toPiece(entry: KeyValueInit & { readonly key: Buffer }, index: number, 
   return { index, start: entry.key.toString("latin1"), entry, ttlMs };
 }
 
-/** Infinity is what `ttl` returns for a key that never expires. */
-function entryTtl(entry: Pick<PutEntry, "ttlMs">, callTtlMs: number | undefined): number | undefined {
-  return callTtlMs ?? (entry.ttlMs === Infinity ? undefined : ttlOf({ ttlMs: entry.ttlMs ?? undefined }));
-}
+/** The call's TTL overrides the entry's. */
+const ttlOptionOf = (entry: Pick<PutEntry, "ttlMs">, options: WriteOptions | undefined): WriteOptions => ({
+  ttlMs: options?.ttlMs ?? entry.ttlMs ?? undefined,
+});
 
 /** A command has one TTL, and a comparison cannot be split into several commands. */
-function commonTtl(entries: readonly CompareAndPutEntry[], callTtlMs: number | undefined): number | undefined {
-  const ttls = new Set(entries.filter(({ update }) => update !== undefined).map((entry) => entryTtl(entry, callTtlMs)));
-  if (ttls.size <= 1) return [...ttls][0];
+function commonTtl(
+  entries: readonly CompareAndPutEntry[],
+  options: WriteOptions | undefined,
+): Pick<CommandBody, "ttlMs" | "clearTtl"> {
+  const ttls = new Set(
+    entries.filter(({ update }) => update !== undefined).map((entry) => ttlOptionOf(entry, options).ttlMs),
+  );
+  const common = { ...options, ttlMs: [...ttls][0] ?? options?.ttlMs };
+  if (ttls.size <= 1) return { ttlMs: ttlOf(common), clearTtl: clearsTtl(common) };
   throw new RheaError(
     "INVALID_ARGUMENT",
     "compareAndPutAll: the entries differ in ttlMs; give one ttlMs for the whole call",
@@ -103,9 +109,9 @@ async function writeInParts<P extends Piece>(
   return isApplied;
 }
 
-const listOf = (name: string, kind: CommandKind, ttlMs?: number) => ({
+const listOf = (name: string, kind: CommandKind, ttl: Pick<CommandBody, "ttlMs" | "clearTtl">) => ({
   name,
-  command: (part: readonly EntryPiece[]) => ({ kind, ttlMs, entries: part.map(({ entry }) => entry) }),
+  command: (part: readonly EntryPiece[]) => ({ kind, ...ttl, entries: part.map(({ entry }) => entry) }),
 });
 const PUT_ALL = { name: "putAll", kind: CommandKind.CMD_PUT_LIST };
 const DELETE_ALL = { name: "deleteAll", kind: CommandKind.CMD_DELETE_LIST };
@@ -139,9 +145,13 @@ export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
       return rows.map((row) => row && detach(row.value));
     },
     async putAll(entries, options) {
-      const ttlMs = ttlOf(options);
+      ttlOf(options); // also for an empty list
       const pieces = entries.map((entry, index) =>
-        toPiece({ key: encodeKey(entry.key), value: encodeValue(entry.value) }, index, entryTtl(entry, ttlMs)),
+        toPiece(
+          { key: encodeKey(entry.key), value: encodeValue(entry.value) },
+          index,
+          ttlOf(ttlOptionOf(entry, options)),
+        ),
       );
       await writeList(ctx, pieces, PUT_ALL, options);
     },
@@ -158,7 +168,7 @@ export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
       // Only a list that deletes needs stores that know the newer kind.
       const deletes = entries.some(({ update }) => update === undefined);
       const kind = deletes ? CommandKind.CMD_COMPARE_AND_WRITE_ALL : CommandKind.CMD_COMPARE_AND_PUT_ALL;
-      const work = listOf("compareAndPutAll", kind, commonTtl(entries, ttlOf(options)));
+      const work = listOf("compareAndPutAll", kind, commonTtl(entries, options));
       if (pieces.length === 0) return true;
       if (options?.perRegion === true) return writeInParts(ctx, pieces, work, options);
       const keys = pieces.map(({ start }) => start);

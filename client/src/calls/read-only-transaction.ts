@@ -15,7 +15,7 @@ const ENTRY_BYTES = 24;
 /** Beyond this the stores evaluate the transaction, rather than send all its values. */
 const MAX_READ_BYTES = 4 * TRANSACTION_LIMITS.resultBytes;
 
-const ABSENT: TxnValue = { value: null, revision: 0 };
+const ABSENT: TxnValue = { value: null, revision: 0, ttlMs: 0 };
 
 /** `revisions`: of the puts. */
 export type Evaluation =

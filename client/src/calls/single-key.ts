@@ -6,6 +6,7 @@ import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import {
   DEFAULT_MAX_OUTSTANDING,
+  clearsTtl,
   ttlOf,
   type CallOptions,
   type ReadOptions,
@@ -86,7 +87,7 @@ export interface SingleKeyCalls {
   containsKey(key: Key, options?: ReadOptions): Promise<boolean>;
   /** Returns the ms until the key expires, at least 1; Infinity if it never does, undefined if it is absent. */
   ttl(key: Key, options?: ReadOptions): Promise<number | undefined>;
-  /** With `version`, rejects with CONDITION_FAILED unless the key has that version. */
+  /** With `version`, rejects with CONDITION_FAILED unless the key has that version, and keeps its expiry. */
   put(key: Key, value: Value, options?: WriteOptions & TtlOptions & Partial<VersionCondition>): Promise<void>;
   /** As `put`, and returns the version that the key has by this write. */
   putEntry(
@@ -101,11 +102,11 @@ export interface SingleKeyCalls {
   merge(key: Key, value: Value, options?: WriteOptions): Promise<void>;
   /** Writes only if the key is absent. Returns the existing value, undefined if the write took place. */
   putIfAbsent(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;
-  /** Writes and returns the previous value, undefined if there was none. */
+  /** Writes and returns the previous value, undefined if there was none. Without `ttlMs` the key keeps its expiry. */
   getAndPut(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;
   /**
    * Writes `update` if the value equals `expect`; returns whether it did. `expect` undefined: only if the key is
-   * absent. `update` undefined: delete.
+   * absent. `update` undefined: delete. Without `ttlMs` the key keeps its expiry.
    */
   compareAndPut(
     key: Key,
@@ -173,6 +174,13 @@ function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
     });
 }
 
+/** The commands that keep their key's expiry by default. */
+const UPDATES: ReadonlySet<CommandKind> = new Set([
+  CommandKind.CMD_MERGE,
+  CommandKind.CMD_GET_AND_PUT,
+  CommandKind.CMD_COMPARE_AND_PUT,
+]);
+
 type Write = <T>(key: Key, input: WriteInput, decode: Decode<T>, options: WriteOptions | undefined) => Promise<T>;
 
 function createWrite(ctx: CallContext, priority: "normal" | "sheddable"): Write {
@@ -193,6 +201,7 @@ function createWrite(ctx: CallContext, priority: "normal" | "sheddable"): Write 
         expect: expect === undefined ? undefined : encodeValue(expect, "expect"),
         step,
         ttlMs: value === undefined ? undefined : ttlOf(options),
+        clearTtl: UPDATES.has(kind) && clearsTtl(options),
       } satisfies CommandBody;
       const isPlainPut = kind === CommandKind.CMD_PUT && context.ttlMs === undefined && !idempotencyOf(options);
       const packEntry = isPlainPut && fitsPack(context) ? context : undefined;

@@ -3,8 +3,8 @@
  * match, even if the revisions agree, so it is replaced by a value that fails its check. The command is therefore built
  * only after the route lookup, when this cluster's id is known.
  */
-import { RheaError, quoteKey, toLatin1 } from "@rhea/common";
-import { CommandKind, RangeDigest, TxnOp, highestKeyOf, isRangeCheck } from "@rhea/proto";
+import { EMPTY_BYTES, RheaError, isInRange, quoteKey, toLatin1 } from "@rhea/common";
+import { TxnResult, CommandKind, RangeDigest, TxnOp, highestKeyOf, isRangeCheck } from "@rhea/proto";
 import type { CommandResult, KeyValueInit } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import { ttlOf, type CallOptions, type TtlOptions } from "../options.js";
@@ -19,7 +19,7 @@ export type TransactionEntry = KeyValueInit & {
   readonly version?: ParsedVersion;
   /** For the check of a range token: the cluster that issued it. */
   readonly clusterId?: number;
-  /** For a put: stands in for TXN_KEEP_TTL. */
+  /** For a put: true stands in for TXN_KEEP_TTL. Undefined if the caller has said nothing about the TTL. */
   readonly keepsTtl?: boolean | undefined;
 };
 
@@ -31,10 +31,56 @@ const NO_DIGEST = Buffer.alloc(RangeDigest.BYTES, 0xff);
 export const isWrite = ({ ops }: TransactionEntry): boolean => ops === TxnOp.TXN_PUT || ops === TxnOp.TXN_DELETE;
 
 export function putOf(key: Key, value: Value, options: TtlOptions | undefined): TransactionEntry {
-  const [ttlMs, keepsTtl] = [ttlOf(options), options?.keepTtl === true];
-  if (keepsTtl && ttlMs !== undefined)
+  const ttlMs = ttlOf(options);
+  const keepsTtl = options?.ttlMs === undefined ? (options?.keepTtl ?? undefined) : false;
+  if (options?.keepTtl === true && !keepsTtl)
     throw new RheaError("INVALID_ARGUMENT", "put: keepTtl and ttlMs are mutually exclusive");
   return { ops: TxnOp.TXN_PUT, key: encodeKey(key), value: encodeValue(value), ttlMs, keepsTtl };
+}
+
+/**
+ * Settles the TTL of a put. One that updates a key which its transaction reads keeps the TTL by default. One that asks
+ * to keep it requires the key to exist. `earlier`: the transaction's last write of the key, whose TTL it then has.
+ */
+export function withSettledTtl(
+  put: TransactionEntry,
+  key: { readonly isRead: boolean; readonly exists: boolean; readonly earlier: TransactionEntry | undefined },
+): TransactionEntry {
+  const { isRead, exists, earlier } = key;
+  const isRequired = put.keepsTtl === true;
+  if (!(put.keepsTtl ?? isRead)) return put;
+  if (earlier === undefined) return { ...put, keepsTtl: true, mustExist: isRequired && !exists };
+  if (isRequired && earlier.ops === TxnOp.TXN_DELETE) throw noTtlToKeep(put);
+  return { ...put, ttlMs: earlier.ttlMs, keepsTtl: earlier.keepsTtl, mustExist: earlier.mustExist };
+}
+
+/** {@link withSettledTtl} for the puts among all operations of a transaction. Other entries keep their identity. */
+export function withSettledTtls(entries: readonly TransactionEntry[]): TransactionEntry[] {
+  const keysOf = (test: (entry: TransactionEntry) => boolean) =>
+    new Set(entries.filter(test).map(({ key }) => toLatin1(key)));
+  const existing = keysOf(({ ops, expect }) =>
+    ops === TxnOp.TXN_CHECK ? Boolean(expect) : ops === TxnOp.TXN_CHECK_REVISION || ops === TxnOp.TXN_CHECK_TTL,
+  );
+  const got = keysOf(({ ops }) => ops === TxnOp.TXN_GET);
+  const ranges = entries
+    .filter(isRangeCheck)
+    .map(({ key, value }) => [toLatin1(key), toLatin1(value ?? EMPTY_BYTES)] as const);
+  const writes = new Map<string, TransactionEntry>();
+  return entries.map((entry) => {
+    if (!isWrite(entry)) return entry;
+    const key = toLatin1(entry.key);
+    const exists = existing.has(key);
+    const isRead = exists || got.has(key) || ranges.some(([start, end]) => isInRange(key, start, end));
+    const write =
+      entry.ops === TxnOp.TXN_PUT ? withSettledTtl(entry, { isRead, exists, earlier: writes.get(key) }) : entry;
+    writes.set(key, write);
+    return write;
+  });
+}
+
+function noTtlToKeep({ key }: TransactionEntry): RheaError {
+  const message = `keepTtl: key ${quoteKey(key)} is absent or has expired, so nothing was written: create it with ttlMs`;
+  return new RheaError("NOT_FOUND", message, { details: { maybeApplied: false } });
 }
 
 export const deleteOf = (key: Key): TransactionEntry => ({ ops: TxnOp.TXN_DELETE, key: encodeKey(key) });
@@ -74,7 +120,7 @@ function toWire(ctx: CallContext, entry: TransactionEntry): KeyValueInit {
  * `name`: of the call, for error messages. The entries must be sent one for one and in order, because callers match the
  * result's `failedEntry`, values and revisions to them by position.
  */
-export function sendTransaction(
+export async function sendTransaction(
   ctx: CallContext,
   name: string,
   entries: readonly TransactionEntry[],
@@ -88,9 +134,12 @@ export function sendTransaction(
   });
   const keys = entries.map((entry) => toLatin1(highestKeyOf(entry)));
   const call = { name, keys, command, isReadOnly: !entries.some(isWrite) && idempotencyOf(options) === undefined };
-  return new Promise((resolve, reject) => {
+  const result = await new Promise<CommandResult>((resolve, reject) => {
     submit(ctx, crossRegionOperation(ctx, call, { resolve, reject }), options);
   });
+  const failed = result.applied ? undefined : entries[TxnResult.decode(result.value ?? EMPTY_BYTES).failedEntry ?? -1];
+  if (failed?.mustExist === true) throw noTtlToKeep(failed);
+  return result;
 }
 
 /** Makes one write. With `options.version`, rejects with CONDITION_FAILED unless its key has that version. */
@@ -101,9 +150,9 @@ export async function writeInTransaction(
   options: CallOptions & { readonly version?: unknown },
 ): Promise<CommandResult> {
   const [write, { version }] = [makeWrite(), options];
-  if (!("version" in options)) return sendTransaction(ctx, name, [write], options);
+  if (!("version" in options)) return sendTransaction(ctx, name, withSettledTtls([write]), options);
   const check = versionCheck(write.key, version, `${name}: options.version`);
-  const result = await sendTransaction(ctx, name, [check, write], options);
+  const result = await sendTransaction(ctx, name, withSettledTtls([check, write]), options);
   if (result.applied) return result;
   const problem = typeof version === "string" ? `does not have version ${version}` : "exists";
   throw new RheaError("CONDITION_FAILED", `${name}: key ${quoteKey(write.key)} ${problem}, so nothing was written`);

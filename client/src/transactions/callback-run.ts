@@ -1,6 +1,6 @@
 /** One run of a transaction's callback: gives it `tx`, buffers its writes, and commits them if its reads still hold. */
 import { EMPTY_BYTES, RheaError, quoteKey, toLatin1 } from "@rhea/common";
-import { TxnOp, TxnResult } from "@rhea/proto";
+import { TxnOp, TxnResult, type CommandResult } from "@rhea/proto";
 import { INTERACTIVE_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import type { LockGrant } from "../calls/atomic.js";
@@ -19,6 +19,7 @@ import {
   putOf,
   sendTransaction,
   versionIn,
+  withSettledTtl,
   type TransactionEntry,
 } from "../calls/transaction-command.js";
 import { encodeKey, type Key, type KeyRange, type Value } from "../keys.js";
@@ -62,7 +63,10 @@ export interface InteractiveTransaction {
   reverseScan(options: TransactionScanOptions & KeysOnly): Promise<KeyEntry[]>;
   /** As `scan`, greatest key first. */
   reverseScan(options?: TransactionScanOptions): Promise<Entry[]>;
-  /** Writes the key at the commit. Without `ttlMs` or `keepTtl` it never expires. */
+  /**
+   * Writes the key at the commit. By default it keeps its expiry if the callback has read it, and otherwise becomes
+   * permanent.
+   */
   put(key: Key, value: Value, options?: TtlOptions): void;
   /** As `put`. Return the result from the callback, to learn the version that the commit gave the key. */
   putEntry(key: Key, value: Value, options?: TtlOptions): PendingEntry;
@@ -87,6 +91,8 @@ export class CallbackRun {
   readonly #pendingEntries = new Map<string, { version: Version | undefined }>();
   readonly #lockChecks: TransactionEntry[] = [];
   readonly #ttls = new ObservedTtls();
+  /** The keys (Latin-1) that reads have returned to the callback, as the commit will check them to be. */
+  readonly #seen = new Map<string, "absent" | "permanent" | "expiring">();
   #pendingReads = 0;
   #hasEnded = false;
 
@@ -117,7 +123,8 @@ export class CallbackRun {
       ...this.writes.values(),
     ];
     checkKeyCount(keyCountOf(entries));
-    const result = await sendTransaction(this.#ctx, "transaction", entries, options, this.#pendingEntries.size > 0);
+    const sending = sendTransaction(this.#ctx, "transaction", entries, options, this.#pendingEntries.size > 0);
+    const result = await sending.catch((error: unknown) => this.#staleReadBehind(error, deadline));
     const { failedEntry, revisions } = TxnResult.decode(result.value ?? EMPTY_BYTES);
     if (revisions.length > 0) this.#setVersions(revisions);
     if (result.applied) return undefined;
@@ -125,6 +132,16 @@ export class CallbackRun {
     if (failed?.ops !== TxnOp.TXN_CHECK_LOCK) return this.#reads.keyOf(failed);
     const message = `transaction: lock ${quoteKey(failed.key)} is no longer held, so nothing was written`;
     throw new RheaError("LOCK_LOST", message, { details: { maybeApplied: false } });
+  }
+
+  /** A put with `keepTtl` may have missed its key only because a read was stale. Otherwise this throws `error`. */
+  async #staleReadBehind(error: unknown, deadline: Deadline): Promise<CommandResult> {
+    const checks = this.#reads.checks();
+    if (RheaError.from(error).code !== "NOT_FOUND" || checks.length === 0) throw error;
+    // The commit's entries begin with the same checks, so `failedEntry` fits both.
+    const result = await sendTransaction(this.#ctx, "transaction", checks, deadline.remaining());
+    if (result.applied) throw error;
+    return result;
   }
 
   #setVersions(revisions: readonly number[]): void {
@@ -167,6 +184,7 @@ export class CallbackRun {
       const before =
         row && entryOf(this.#ctx, { ...row, key: Buffer.from(row.key), value: Buffer.from(row.value) }, false);
       const entry = write === undefined ? before : entryOfPut(write, before);
+      this.#noteSeen(key, entry);
       return entry && withTtl && hasStoredTtl(write) ? this.#ttls.track(entry, "getEntry") : entry;
     });
   }
@@ -177,9 +195,14 @@ export class CallbackRun {
     this.#pendingReads++;
     const writes = new Map(this.writes);
     const entries = await this.#reads.scan(plan, writes).finally(() => this.#pendingReads--);
+    for (const entry of entries) this.#noteSeen(toLatin1(entry.key), entry);
     return entries.map((entry) =>
       hasStoredTtl(writes.get(toLatin1(entry.key))) ? this.#ttls.track(entry, "scan") : entry,
     );
+  }
+
+  #noteSeen(key: string, entry: Entry | undefined): void {
+    this.#seen.set(key, entry === undefined ? "absent" : entry.ttlMs === undefined ? "permanent" : "expiring");
   }
 
   #putEntry(put: TransactionEntry): PendingEntry {
@@ -193,8 +216,11 @@ export class CallbackRun {
   #write(entry: TransactionEntry): void {
     this.#requireRunning();
     const key = toLatin1(entry.key);
-    const earlier = entry.keepsTtl === true ? this.writes.get(key) : undefined;
-    this.writes.set(key, earlier ? { ...entry, ttlMs: earlier.ttlMs, keepsTtl: earlier.keepsTtl } : entry);
+    const [seen, earlier] = [this.#seen.get(key), this.writes.get(key)];
+    // Keeping a TTL makes the stores read the row, which is needless for a key that has none.
+    const isRead = seen === "expiring" || (seen !== undefined && earlier !== undefined);
+    const exists = seen === "expiring" || seen === "permanent";
+    this.writes.set(key, entry.ops === TxnOp.TXN_PUT ? withSettledTtl(entry, { isRead, exists, earlier }) : entry);
   }
 
   #requireRunning(): void {

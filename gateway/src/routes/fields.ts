@@ -17,10 +17,12 @@ export const TTL = Type.Optional(
   Type.Integer({
     minimum: 1,
     maximum: LIMITS.ttlMs,
-    description: "The key expires after this many ms. Default: never.",
+    description: "The key expires after this many ms. Default: see keepTtl.",
   }),
 );
-export const KEEP_TTL = flag("In place of ttlMs: the key keeps its expiry. An absent key is created without one.");
+export const KEEP_TTL = flag(
+  "In place of ttlMs. True: the key must exist, and keeps its expiry. False: it becomes permanent. By default, it keeps its expiry only if the request has a condition on it or gets it.",
+);
 export const TTL_LEFT = Type.Optional(Type.Integer({ description: "The ms until the key expires, if it does." }));
 
 /** The parameters of every route with a `{key}`. */

@@ -67,7 +67,11 @@ export const KEY_ROUTES = [
     retry: RETRY_WRITE,
     query: { ttlMs: TTL, keepTtl: KEEP_TTL, ...KEY_QUERY },
     body: VALUE,
-    responses: { 204: { description: "The value is durable.", headers: ETAG }, 412: FAILED },
+    responses: {
+      204: { description: "The value is durable.", headers: ETAG },
+      404: { description: "With keepTtl=true: the key does not exist." },
+      412: FAILED,
+    },
     async handle(call, { reply, config }) {
       const { kv, key, body, query } = call;
       const { version } = await writeConditionally(call, config.timeoutMs, (options) =>

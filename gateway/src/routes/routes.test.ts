@@ -49,6 +49,25 @@ describe("the HTTP API @slow", function () {
     assert.equal(await deleteWithin(3_600_000), 200);
   });
 
+  it("keeps a TTL in a conditional write unless told otherwise, and creates no key with keepTtl", async () => {
+    const api = await start();
+    const hasTtlAfter = async (write: (etag: string) => Promise<unknown>) => {
+      await write((await api.send("PUT /v1/kv/a?ttlMs=60000", "1")).etag);
+      const { bytes, headers } = await api.send("GET /v1/kv/a");
+      assert.equal(String(bytes), "2");
+      return "rhea-ttl-ms" in headers;
+    };
+    const checks = [{ key: "a", value: "1" }];
+    assert.ok(await hasTtlAfter((etag) => api.send("PUT /v1/kv/a", "2", { "if-match": etag })));
+    assert.ok(await hasTtlAfter(() => api.send("PUT /v1/kv/a", "2", { "if-match": "*" })));
+    assert.ok(await hasTtlAfter(() => api.transact({ checks, puts: [{ key: "a", value: "2" }] })));
+    assert.ok(!(await hasTtlAfter(() => api.send("PUT /v1/kv/a", "2"))));
+    assert.ok(!(await hasTtlAfter(() => api.send("PUT /v1/kv/a?keepTtl=false", "2", { "if-match": "*" }))));
+    assert.ok(!(await hasTtlAfter(() => api.transact({ checks, puts: [{ key: "a", value: "2", keepTtl: false }] }))));
+    assert.equal((await api.send("PUT /v1/kv/absent?keepTtl=true", "1")).status, 404);
+    assert.equal((await api.transact({ puts: [{ key: "absent", value: "1", keepTtl: true }] })).status, 404);
+  });
+
   it("keeps apart keys with slashes, dots, % and +, and any bytes", async () => {
     const api = await start();
     const paths = [

@@ -132,6 +132,7 @@ export const TRANSACTION = defineRoute({
   body: REQUEST,
   responses: {
     200: { description: "All operations were applied.", body: RESULT },
+    404: { description: "A put with keepTtl is for a key that does not exist. Nothing was changed." },
     412: { description: "The check at the index failedCheck does not hold. Nothing was changed." },
   },
   keys: ({ body: { checks = [], gets = [], deletes = [], puts = [] } }) =>

@@ -76,7 +76,7 @@ export const MIX_PROCEDURE = `
   export const name = "swap", version = 1;
   export function run([key], args) {
     const [before, { value, ttlMs }] = [key.get(), JSON.parse(args)];
-    key.put(value, { ttlMs });
+    key.put(value, { ttlMs: ttlMs === null ? Infinity : ttlMs }); // JSON has no Infinity
     return before;
   }`;
 

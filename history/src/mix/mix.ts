@@ -48,7 +48,7 @@ const WEIGHTED_WITHOUT_CODE = WEIGHTED.filter((command) => command !== "execute"
 
 /** A value with this TTL never expires during a run. One with a shorter TTL may expire at any time. */
 const LONG_TTL_MS = 30 * 86_400_000;
-const TTLS_MS = [1, 10, 100, LONG_TTL_MS];
+const TTLS_MS = [1, 10, 100, LONG_TTL_MS, Infinity];
 const MAX_LIST_KEYS = 3;
 /** The client id of the operations that set up a round's initial state. */
 const BEFORE = "the round before";
@@ -65,6 +65,11 @@ interface MixOptions {
    * reach the applications of a real cluster.
    */
   readonly hasProcedure?: boolean;
+  /**
+   * Whether the cluster may be below feature level 13, where updates drop a TTL. They then always name one, and
+   * `keepTtl` is left out. Default: no.
+   */
+  readonly mayBeUpgrading?: boolean;
   /** For the timestamps in counterexamples. */
   readonly clock: Clock;
   /** Gives numbers in [0, 1). */
@@ -124,7 +129,8 @@ export class Mix {
     const { keys, clock } = options;
     this.names = [...new Set([...keys.slice(0, 1), ...keys.slice(-1)])];
     this.#options = options;
-    this.#commands = options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_CODE;
+    const commands = options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_CODE;
+    this.#commands = commands.filter((command) => command !== "putKeepingTtl" || options.mayBeUpgrading !== true);
     this.#values = { history: createHistory(clock), model: registerModel, learn: (op, to) => this.#learn(op, to) };
     this.#sequences = {
       history: createHistory(clock),
@@ -142,7 +148,10 @@ export class Mix {
     if (isIn(LOCK_COMMANDS, command)) return this.#useLock(command, caller, ofName);
     if (isIn(SEQUENCE_COMMANDS, command))
       return this.#run<SequenceOp, number>(command, caller, this.#sequences, SEQUENCE_COMMANDS[command](ofName));
-    const call: Call<RegisterOp, RegisterResult> = VALUE_COMMANDS[command](args);
+    const call: Call<RegisterOp, RegisterResult> = VALUE_COMMANDS[command]({
+      ...args,
+      ttlMs: this.#ttlFor(command, args.ttlMs),
+    });
     for (const op of call.ops) this.#letExpire(op);
     return this.#run(command, caller, this.#values, call);
   }
@@ -212,6 +221,12 @@ export class Mix {
     return items[Math.floor(this.#options.random() * items.length)] as T;
   }
 
+  #ttlFor(command: Command, drawn: number | undefined): number | undefined {
+    if (this.#options.mayBeUpgrading !== true) return drawn;
+    if (command === "merge") return drawn === Infinity ? undefined : drawn;
+    return command === "getAndPut" || command.startsWith("compareAndPut") ? (drawn ?? Infinity) : drawn;
+  }
+
   #randomArgs(): RandomArgs {
     const { keys, random } = this.#options;
     const key = this.#pick(keys);
@@ -232,7 +247,7 @@ export class Mix {
    * point, or nowhere, so the model needs no clock.
    */
   #letExpire(op: RegisterOp): void {
-    if (!("ttlMs" in op) || op.value === null || (op.ttlMs ?? LONG_TTL_MS) === LONG_TTL_MS) return;
+    if (!("ttlMs" in op) || op.value === null || (op.ttlMs ?? Infinity) >= LONG_TTL_MS) return;
     this.#values.history.invoke("its TTL", { kind: "expire", key: op.key, value: op.value });
   }
 

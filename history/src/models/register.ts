@@ -1,12 +1,12 @@
 /** The sequential model of a single key, and the client calls that carry out its operations. */
-import { InvariantError } from "@rhea/common";
+import { InvariantError, RheaError } from "@rhea/common";
 import type { Model, Step } from "../model.js";
 
 interface Write {
   readonly key: string;
   /**
-   * Marks the value as expiring; a separate `expire` operation decides when. Without it the key loses its TTL, unless
-   * the write is a merge or has `keepTtl`.
+   * Marks the value as expiring; a separate `expire` operation decides when. Infinity makes the key permanent.
+   * Without it, a put does so too, unless it has `keepTtl`, and other writes keep the TTL.
    */
   readonly ttlMs?: number | undefined;
 }
@@ -36,7 +36,8 @@ export type RegisterOp =
 
 /**
  * What the operation answered: `get`, `getAndPut` and `putIfAbsent` the value held before (null: absent), `cas` whether
- * it was applied, `contains` whether there is a value, `ttl` whether it expires (null: absent), the others always null.
+ * it was applied, `contains` whether there is a value, `ttl` whether it expires (null: absent), a put with `keepTtl`
+ * whether it found the key, the others always null.
  */
 export type RegisterResult = string | boolean | null;
 
@@ -61,7 +62,7 @@ export const registerModel: Model<RegisterOp, RegisterResult, State> = {
   isReadOnly(op, { result }) {
     if (op.kind === "get" || op.kind === "contains" || op.kind === "ttl") return true;
     if (op.kind === "putIfAbsent") return result !== null;
-    return op.kind === "cas" && result === false;
+    return (op.kind === "cas" || op.kind === "put") && result === false;
   },
   identify: (current) =>
     current === null ? 0 : `${current.ttlFrom?.length ?? ""}:${current.ttlFrom ?? ""}${current.value}`,
@@ -75,8 +76,10 @@ export const registerModel: Model<RegisterOp, RegisterResult, State> = {
   describeState: (current) => `${show(current?.value ?? null)}${current?.ttlFrom === undefined ? "" : " with a TTL"}`,
 };
 
-function written(value: string | null, { ttlMs }: Write): State {
-  return value === null ? null : { value, ttlFrom: ttlMs === undefined ? undefined : value };
+/** `updated`: the state whose TTL stays unless the write names one. */
+function written(value: string | null, { ttlMs }: Write, updated: State = null): State {
+  if (value === null) return null;
+  return { value, ttlFrom: ttlMs === undefined ? updated?.ttlFrom : ttlMs === Infinity ? undefined : value };
 }
 
 function run(current: State, op: RegisterOp): { result: RegisterResult; state: State } {
@@ -89,21 +92,21 @@ function run(current: State, op: RegisterOp): { result: RegisterResult; state: S
     case "ttl":
       return { result: current && current.ttlFrom !== undefined, state: current };
     case "put":
-      if (op.keepTtl === true) return { result: null, state: { value: op.value, ttlFrom: current?.ttlFrom } };
+      if (op.keepTtl === true) return { result: current !== null, state: current && written(op.value, op, current) };
       return { result: null, state: written(op.value, op) };
     case "merge": {
       const value = before === null ? op.value : `${before},${op.value}`;
-      return { result: null, state: { value, ttlFrom: op.ttlMs === undefined ? current?.ttlFrom : op.value } };
+      return { result: null, state: { value, ttlFrom: written(op.value, op, current)?.ttlFrom } };
     }
     case "delete":
       return { result: null, state: null };
     case "getAndPut":
-      return { result: before, state: written(op.value, op) };
+      return { result: before, state: written(op.value, op, current) };
     case "putIfAbsent":
       return { result: before, state: current ?? written(op.value, op) };
     case "cas":
       return before === op.expected
-        ? { result: true, state: written(op.value, op) }
+        ? { result: true, state: written(op.value, op, current) }
         : { result: false, state: current };
     case "expire":
       return { result: null, state: current?.ttlFrom === op.value ? null : current };
@@ -146,6 +149,11 @@ export interface RegisterCalls {
   ): Promise<boolean>;
 }
 
+function falseIfNotFound(error: unknown): false {
+  if (error instanceof RheaError && error.code === "NOT_FOUND") return false;
+  throw error;
+}
+
 /** Runs a register operation on a client and gives its response in the model's terms. Rejects as the client does. */
 export async function runRegisterOp(
   client: RegisterCalls,
@@ -163,7 +171,8 @@ export async function runRegisterOp(
       return ttlMs === undefined ? null : ttlMs !== Infinity;
     }
     case "put":
-      await client.put(op.key, op.value, op.keepTtl === true ? { keepTtl: true } : writing);
+      if (op.keepTtl === true) return client.put(op.key, op.value, { keepTtl: true }).then(() => true, falseIfNotFound);
+      await client.put(op.key, op.value, writing);
       return null;
     case "merge":
       await client.merge(op.key, op.value, writing);

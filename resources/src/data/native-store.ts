@@ -17,7 +17,7 @@ export function nativeStore(client: RheaClient): DataStore {
       for (const [key, value] of checks) transaction.check(key, value);
       for (const [key, value] of writes)
         if (value === undefined) transaction.delete(key);
-        else transaction.put(key, value);
+        else transaction.put(key, value, { ttlMs: Infinity });
       return (await transaction.commit()).ok;
     },
     watch: async (prefix, signal) => changedKeys(await client.watch({ prefix, signal })),

@@ -71,7 +71,7 @@ describe("a TTL", () => {
 
   it("is refused before anything is sent unless it is a whole number within the limit", async () => {
     const { client, proxy } = await start();
-    for (const ttlMs of [0, -1, 1.5, NaN, Infinity, LIMITS.ttlMs + 1]) {
+    for (const ttlMs of [0, -1, 1.5, NaN, -Infinity, LIMITS.ttlMs + 1]) {
       await assert.rejects(client.put("k", "v", { ttlMs }), { code: "INVALID_ARGUMENT" });
       await assert.rejects(client.putAll([{ key: "k", value: "v" }], { ttlMs }), { code: "INVALID_ARGUMENT" });
     }

@@ -73,6 +73,7 @@ for (const [where, splitKeys] of Object.entries({ "in one region": [], "across r
       const write = (tx: Pick<InteractiveTransaction, "put" | "delete">): void => {
         tx.put("a", "", HOUR);
         tx.delete("b");
+        for (const key of "bz") tx.put(key, "");
         for (const key of "abkkz") tx.put(key, "new", KEEP);
       };
       const wanted = [3_600, Infinity, 8, Infinity];
@@ -129,8 +130,6 @@ describe("a put with keepTtl", () => {
     assert.deepEqual([String(await finish(kv.get("k"))), await secondsLeft()], ["4", 5]);
     await time.advance(5_010);
     assert.equal(await finish(kv.get("k")), undefined);
-    await finish(kv.put("k", "5", KEEP));
-    assert.equal(await secondsLeft(), Infinity);
   });
 
   it("is refused where it would be ignored, as is a wrong bound", async () => {

@@ -12,6 +12,8 @@ export interface Write {
   /** Empty for a delete. */
   readonly value: string;
   readonly hasTtl: boolean;
+  /** For a put: without a TTL of its own, it keeps the key's, as a merge does. */
+  readonly isUpdate?: boolean | undefined;
   readonly beganMs: number;
   /** Infinity unless it is `applied`: a call that has given up may take effect at any later time. */
   endedMs: number;
@@ -169,7 +171,8 @@ function findReplayMismatch({ writes, segment, events, causes, withPrevious, fin
       if (value !== (cause.kind === "merge" && held !== null ? `${held},${cause.value}` : cause.value))
         return `${show(event)} is not what ${showWrite(cause)} makes of ${short(held)}`;
     }
-    if (cause?.kind !== "merge" || cause.hasTtl) hasTtl = cause?.hasTtl ?? false;
+    const keepsTtl = cause?.kind === "merge" || (cause?.kind === "put" && cause.isUpdate === true);
+    if (!keepsTtl || cause.hasTtl) hasTtl = cause?.hasTtl ?? false;
     held = value ?? null;
   }
   if (held === undefined || final === undefined || held === final) return undefined;

@@ -27,7 +27,7 @@ export const REPLACE = `
     return found;
   }`;
 
-interface Change extends Pick<Write, "kind" | "value" | "found" | "atomicGroup"> {
+interface Change extends Pick<Write, "kind" | "value" | "found" | "atomicGroup" | "isUpdate"> {
   readonly key: string;
 }
 
@@ -138,7 +138,10 @@ export class Writers {
     const compare = async (isDelete: boolean): Promise<void> => {
       const found = await this.#read(client, key);
       if (isDelete) await call(removal(key), () => client.compareAndPut(key, found, undefined));
-      else await call({ ...put, found: found ?? null }, () => client.compareAndPut(key, found, value, { ttlMs }));
+      else
+        await call({ ...put, found: found ?? null, isUpdate: true }, () =>
+          client.compareAndPut(key, found, value, { ttlMs }),
+        );
     };
     const getAndPut: Call = async (writes) => {
       const found = await client.getAndPut(key, value, { ttlMs });
@@ -146,7 +149,7 @@ export class Writers {
     };
     await this.#sim.random.pick([
       () => call(put, () => client.put(key, value, { ttlMs })),
-      () => call(put, getAndPut),
+      () => call({ ...put, isUpdate: true }, getAndPut),
       () => call({ ...put, found: null }, async () => (await client.putIfAbsent(key, value, { ttlMs })) === undefined),
       () => call({ ...put, kind: "merge" }, () => client.merge(key, value, { ttlMs })),
       () => call(removal(key), () => client.delete(key)),
@@ -163,7 +166,7 @@ export class Writers {
       const [changes, atomicGroup]: [Change[], object] = [[], {}];
       for (const one of [key, `${key}/a`]) {
         const found = (await this.#read(client, one)) ?? null;
-        changes.push({ ...(random.chance(0.3) ? removal(one) : this.#put(one)), found, atomicGroup });
+        changes.push({ ...(random.chance(0.3) ? removal(one) : this.#put(one)), found, atomicGroup, isUpdate: true });
       }
       const entries = changes.map((one) => ({
         key: one.key,
@@ -183,7 +186,7 @@ export class Writers {
   }
 
   #execute(client: RheaClient, key: string): Promise<void> {
-    const [put, gone] = [this.#put(key), removal(`${key}/a`)];
+    const [put, gone] = [{ ...this.#put(key), isUpdate: true }, removal(`${key}/a`)];
     return this.#call([put, gone], undefined, async ([write]) => {
       try {
         const found = await client.execute({ name: "replace", version: 1, keys: [key, gone.key], args: put.value });
@@ -227,9 +230,9 @@ export class Writers {
     return this.#settle(writes, call);
   }
 
-  #begin({ kind, value, found, atomicGroup }: Change, ttlMs: number | undefined): Write {
+  #begin({ kind, value, found, atomicGroup, isUpdate }: Change, ttlMs: number | undefined): Write {
     const [beganMs, hasTtl] = [this.#sim.queue.nowMs, ttlMs !== undefined];
-    return { kind, value, found, atomicGroup, hasTtl, beganMs, endedMs: Infinity, outcome: "unknown" };
+    return { kind, value, found, atomicGroup, isUpdate, hasTtl, beganMs, endedMs: Infinity, outcome: "unknown" };
   }
 
   async #settle(writes: readonly Write[], call: Call): Promise<void> {

@@ -23,7 +23,7 @@ describe("a procedure", () => {
       return JSON.stringify([...seen, a.get(), b.get({ encoding: "latin1" })])`);
     assert.deepEqual(JSON.parse(said(outcome) ?? ""), ["a", "é", "\xff\0", null, "\xfe"]);
     assert.deepEqual(outcome.kind === "done" && outcome.writes, [
-      { key: "a", value: undefined, ttlMs: undefined },
+      { key: "a", value: undefined, ttlMs: Infinity },
       { key: "b", value: Buffer.of(0xfe), ttlMs: 5 },
     ]);
   });

@@ -12,7 +12,7 @@ import { Realm } from "./realm.js";
 export interface Row {
   readonly key: string;
   readonly value: Buffer | undefined;
-  /** The TTL of a written row; default: it does not expire. */
+  /** The TTL of a written row. Infinity: it does not expire. Default: the procedure has named none. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -34,6 +34,7 @@ class Runner {
   readonly #realm = new Realm();
   readonly #slots = new Map<unknown, Slot>();
   readonly #handlePrototype: object;
+  #keepsTtls = true;
 
   constructor() {
     const get = this.#get.bind(this);
@@ -47,12 +48,13 @@ class Runner {
         put(this, text, options);
       },
       delete() {
-        write(this, undefined, undefined);
+        write(this, undefined, Infinity);
       },
     });
   }
 
-  run(code: string, rows: readonly Row[], args: Uint8Array | undefined): Outcome {
+  run(code: string, rows: readonly Row[], args: Uint8Array | undefined, keepsTtls: boolean): Outcome {
+    this.#keepsTtls = keepsTtls;
     const realm = this.#realm;
     const { meter } = realm;
     const module = realm.load(code);
@@ -104,7 +106,7 @@ class Runner {
 
   #write(handle: unknown, value: Buffer | undefined, ttlMs: number | undefined): void {
     const slot = this.#slotOf(handle);
-    slot.row = { key: slot.row.key, value, ttlMs };
+    slot.row = { key: slot.row.key, value, ttlMs: ttlMs ?? (this.#keepsTtls ? slot.row.ttlMs : undefined) };
     slot.isWritten = true;
   }
 
@@ -118,7 +120,7 @@ class Runner {
       this.#refuse(`the options must be an object with nothing but ${known.join(" and ")}`);
     const { encoding = "utf8", ttlMs } = options as Record<string, unknown>;
     if (encoding !== "utf8" && encoding !== "latin1") this.#refuse('encoding must be "utf8" or "latin1"');
-    if (ttlMs === undefined) return { encoding, ttlMs };
+    if (ttlMs === undefined || (ttlMs === Infinity && this.#keepsTtls)) return { encoding, ttlMs };
     if (typeof ttlMs !== "number" || !Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > LIMITS.ttlMs)
       this.#refuse(`ttlMs must be a whole number in 1..${LIMITS.ttlMs}`);
     return { encoding, ttlMs };
@@ -161,6 +163,11 @@ let runner: Runner | undefined;
  * Runs compiled code on rows; without `args`, only the top level of its module. Errors in the running code are returned
  * as an outcome. Code that does not parse throws, which `compile.ts` uses to reject it before it can enter a log.
  */
-export function runProcedure(code: string, rows: readonly Row[], args: Uint8Array | undefined): Outcome {
-  return (runner ??= new Runner()).run(code, rows, args);
+export function runProcedure(
+  code: string,
+  rows: readonly Row[],
+  args: Uint8Array | undefined,
+  keepsTtls = true,
+): Outcome {
+  return (runner ??= new Runner()).run(code, rows, args, keepsTtls);
 }

@@ -130,6 +130,7 @@ function isSameCheck(a: KeyValue, b: KeyValue): boolean {
     checkOf(a).ops === checkOf(b).ops &&
     checkOf(a).ttlMs === checkOf(b).ttlMs &&
     a.revision === b.revision &&
+    a.mustExist === b.mustExist &&
     (a.expect === null) === (b.expect === null) &&
     Buffer.compare(a.expect ?? EMPTY_BYTES, b.expect ?? EMPTY_BYTES) === 0
   );

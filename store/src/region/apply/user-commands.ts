@@ -4,7 +4,14 @@ import { MIN_LEVEL, rulesAt, CommandKind, isPackOfPuts, type Command, type Comma
 import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied, encodeResult } from "../../format/command-result.js";
 import { encodeEnvelope } from "../../format/value-envelope.js";
-import { APPLIED, type Change, type Decision, type ScannedRanges } from "../commands/decision.js";
+import {
+  type ApplyContext,
+  keepsTtls,
+  APPLIED,
+  type Change,
+  type Decision,
+  type ScannedRanges,
+} from "../commands/decision.js";
 import { decide, requireDecidable, ruleOf } from "../commands/table.js";
 import { responseToDuplicate } from "../duplicates.js";
 import { EntryView } from "../entry-view.js";
@@ -189,18 +196,27 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
     ranges,
   });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
-  return rulesAt(featureLevel).appliesTtls ? withExpiry(decision, command, view, region.time.timestamp) : decision;
+  return rulesAt(featureLevel).appliesTtls
+    ? withExpiry(decision, command, view, { timestamp: region.time.timestamp, featureLevel })
+    : decision;
 }
 
-function withExpiry(decision: Decision, command: Command, view: EntryView, timestamp: number): Decision {
-  const { ttlMs } = command;
+function withExpiry(
+  decision: Decision,
+  command: Command,
+  view: EntryView,
+  context: Pick<ApplyContext, "timestamp" | "featureLevel">,
+): Decision {
+  const { ttlMs, clearTtl } = command;
   const { ttl } = ruleOf(command);
-  if (ttl === undefined || ttl === "extends" || (ttlMs === 0 && ttl === "clears")) return decision;
-  const changes = decision.changes.map(({ key, value }) => ({
-    key,
-    value,
-    expiresAt: ttlMs === 0 ? view.expiryOf(key) : timestamp + ttlMs,
-  }));
+  if (ttl === undefined || ttl === "extends") return decision;
+  const isKept = keepsTtls(context) ? ttl !== "clears" && !clearTtl : ttl === "keeps";
+  if (ttlMs === 0 && !isKept) return decision;
+  const changes = decision.changes.map(({ key, value }): Change =>
+    ttlMs === 0
+      ? { key, value, expiresAt: view.expiryOf(key), isExpiryKept: true }
+      : { key, value, expiresAt: context.timestamp + ttlMs },
+  );
   return { ...decision, changes };
 }
 

@@ -2,7 +2,15 @@
  * The result of evaluating a command (its response and its writes), and helpers that several command kinds share. Pure.
  */
 import { toLatin1 } from "@rhea/common";
-import { LIMITS, type CommandResultInit, type KeyValue, type ProcedureCode, type RangeSummary } from "@rhea/proto";
+import {
+  KEPT_TTLS_LEVEL,
+  MIN_LEVEL,
+  LIMITS,
+  type CommandResultInit,
+  type KeyValue,
+  type ProcedureCode,
+  type RangeSummary,
+} from "@rhea/proto";
 
 /**
  * Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad
@@ -31,6 +39,10 @@ export interface ApplyContext {
   /** Present if the command checks ranges. */
   readonly ranges?: ScannedRanges | undefined;
 }
+
+/** Whether updates keep TTLs in this entry. */
+export const keepsTtls = ({ featureLevel = MIN_LEVEL }: Pick<ApplyContext, "featureLevel">): boolean =>
+  featureLevel >= KEPT_TTLS_LEVEL;
 
 /** The region's parts of the ranges that a command checks. */
 export interface ScannedRanges {

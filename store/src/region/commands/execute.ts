@@ -7,7 +7,7 @@ import { PROCEDURE_LIMITS, callProblem, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { runProcedure, type Row } from "../../procedures/run.js";
 import { checkEntries } from "./checks.js";
-import type { Decision, ApplyContext, View } from "./decision.js";
+import { keepsTtls, type ApplyContext, type Change, type Decision, type View } from "./decision.js";
 
 /**
  * A step takes about as long as copying this many bytes. The product counts against the entry's read limit, which
@@ -35,7 +35,8 @@ export function valuesTooLarge(command: Command, readBytes: number): Decision {
   return failed(command, `the values of its keys have more than ${PROCEDURE_LIMITS.valueBytes} bytes`, readBytes);
 }
 
-function decide(view: View, command: Command, { timestamp, procedures }: ApplyContext): Decision {
+function decide(view: View, command: Command, context: ApplyContext): Decision {
+  const { timestamp, procedures, expiryOf } = context;
   const { procedure } = command;
   const code = procedures?.find(({ name, version }) => name === procedure?.name && version === procedure.version)?.code;
   // A correct leader never writes such an entry.
@@ -51,14 +52,15 @@ function decide(view: View, command: Command, { timestamp, procedures }: ApplyCo
     if ((readBytes += value?.length ?? 0) > PROCEDURE_LIMITS.valueBytes) return valuesTooLarge(command, readBytes);
   }
   const rows = keys.map((key): Row => ({ key: key.slice(DATA.length), value: values.get(key) }));
-  const outcome = runProcedure(code, rows, command.value ?? EMPTY_BYTES);
+  const outcome = runProcedure(code, rows, command.value ?? EMPTY_BYTES, keepsTtls(context));
   const workBytes = readBytes + Math.ceil(outcome.steps * STEP_BYTES);
   if (outcome.kind === "failed") return failed(command, outcome.why, workBytes);
-  const changes = outcome.writes.map(({ key, value, ttlMs }) => ({
-    key: DATA + key,
-    value,
-    expiresAt: ttlMs === undefined ? undefined : timestamp + ttlMs,
-  }));
+  const changes = outcome.writes.map(({ value, ttlMs, ...row }): Change => {
+    const key = DATA + row.key;
+    if (ttlMs !== undefined) return { key, value, expiresAt: ttlMs === Infinity ? undefined : timestamp + ttlMs };
+    const expiresAt = keepsTtls(context) ? expiryOf?.(key) : undefined;
+    return expiresAt === undefined ? { key, value } : { key, value, expiresAt, isExpiryKept: true };
+  });
   const copiedBytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), workBytes);
   return { result: { applied: true, value: outcome.result ?? null }, changes, copiedBytes };
 }

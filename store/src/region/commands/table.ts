@@ -3,7 +3,16 @@
  * not compile.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { MIN_LEVEL, CommandKind, LIMITS, TxnStepKind, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
+import {
+  KEPT_TTLS_LEVEL,
+  MIN_LEVEL,
+  CommandKind,
+  LIMITS,
+  TxnStepKind,
+  maxKeysOf,
+  type Command,
+  type KeyValue,
+} from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
 import {
   checkEntries,
@@ -60,9 +69,10 @@ export interface CommandRule {
   readonly grows: boolean;
   /**
    * Present if the command accepts `ttlMs`. Says what happens to a key's existing expiry when the command has no TTL.
-   * `extends`: it must have one, and `decide` sets the expiry.
+   * `updates`: as `keeps`, but as `clears` below `KEPT_TTLS_LEVEL`. `extends`: it must have one, and `decide` sets the
+   * expiry.
    */
-  readonly ttl?: "clears" | "keeps" | "extends";
+  readonly ttl?: "clears" | "keeps" | "updates" | "extends";
   /** Whether the command rewrites the values that it reads. */
   readonly copies?: boolean;
   /** Set for blind writes, which do not read the old value. A watched region reads it first. */
@@ -107,6 +117,7 @@ function refuseKind({ kind }: Command): never {
 
 const WRITES = { from: "client", conflicts: "values", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
+const UPDATES = { ...WRITES, ttl: "updates" } as const;
 const DELETES = { ...WRITES, grows: false, readSet: nothing } as const;
 const KEYLESS = { keys: "none", conflicts: "none", grows: false, readSet: nothing } as const;
 const OWN = { ...KEYLESS, from: "store", decide: "unbatched" } as const;
@@ -125,7 +136,7 @@ const RESERVED: CommandRule = {
 
 function comparesAll(changeOf: (entry: KeyValue) => Change): CommandRule {
   return {
-    ...PUTS,
+    ...UPDATES,
     keys: "entries",
     check: (command) => checkEntries(command, "compareAndPutAll"),
     readSet: ({ entries }) => entries.map(dataKey),
@@ -156,7 +167,7 @@ const RULES = {
     },
   },
   [CommandKind.CMD_GET_AND_PUT]: {
-    ...PUTS,
+    ...UPDATES,
     keys: "key",
     check: checkPut,
     readSet: (command) => [dataKey(command)],
@@ -166,7 +177,7 @@ const RULES = {
     }),
   },
   [CommandKind.CMD_COMPARE_AND_PUT]: {
-    ...PUTS,
+    ...UPDATES,
     keys: "key",
     check: ({ key, value }) => {
       checkKey(key);
@@ -305,6 +316,7 @@ export function needsSpace(command: Command): boolean {
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
+  if (command.clearTtl && command.kind === CommandKind.CMD_MERGE) return KEPT_TTLS_LEVEL;
   return ruleOf(command).level ?? MIN_LEVEL;
 }
 
@@ -343,6 +355,7 @@ export function checkCommand(command: Command, bytes: number): void {
     (command.ifRevision !== null &&
       command.kind !== CommandKind.CMD_RENEW &&
       command.kind !== CommandKind.CMD_BREAK_LOCK) ||
+    (command.clearTtl && (command.ttlMs > 0 || (ttl !== "keeps" && ttl !== "updates"))) ||
     (command.handler !== "" && command.kind !== CommandKind.CMD_INVOKE) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
   // Reject unused fields, which would take memory and log space without counting against any limit.

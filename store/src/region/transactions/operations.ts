@@ -20,6 +20,7 @@ import { checkKey, checkKeyCount, checkTtl, checkValue } from "../commands/check
 import {
   NOT_APPLIED,
   inKeyOrder,
+  keepsTtls,
   matches,
   type ApplyContext,
   type Change,
@@ -40,7 +41,7 @@ export const isLockCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHEC
 const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry) || isLockCheck(entry);
 export const isTtlCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_TTL) !== 0;
 export const keepsTtl = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_KEEP_TTL) !== 0;
-export const readsTtl = (entry: KeyValue): boolean => isTtlCheck(entry) || keepsTtl(entry);
+const readsTtl = (entry: KeyValue): boolean => isTtlCheck(entry) || keepsTtl(entry);
 /** Whether it reads a row only for its version or TTL, so that neither request nor result shows the row's size. */
 export const readsMetadata = (entry: KeyValue): boolean => isRevisionCheck(entry) || readsTtl(entry);
 const isValueCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK) !== 0;
@@ -121,6 +122,8 @@ export function checkTransaction(command: Command): void {
     if (keepsTtl(entry) && (!isPut(entry) || ttlMs > 0))
       throw new RheaError("INVALID_ARGUMENT", "atomic: TXN_KEEP_TTL needs TXN_PUT, without ttl_ms");
     const hasStrayWrite = !isPut(entry) && (value.length > 0 || (ttlMs > 0 && !isTtlCheck(entry)));
+    if (entry.mustExist && !keepsTtl(entry))
+      throw new RheaError("INVALID_ARGUMENT", "atomic: must_exist needs TXN_KEEP_TTL");
     const hasStrayCondition = (expect !== null && !isValueCheck(entry)) || (revision !== 0 && !usesRevision(entry));
     if (remove || hasStrayCondition || hasStrayWrite)
       throw new RheaError("INVALID_ARGUMENT", `atomic: an entry has a field that its ops (${ops}) do not use`);
@@ -161,14 +164,18 @@ export function recordKeyOf(command: Command, attemptId: string, { start, end }:
 
 /**
  * Expresses a command of {@link CROSS_REGION_KINDS} as operations. A procedure's writes are not known before it runs.
+ * `mayKeepTtls`: false to evaluate an entry below `KEPT_TTLS_LEVEL`. A prepare names its operations, so it needs no
+ * level.
  */
-export function operationsOf({ kind, entries, ttlMs }: Command): readonly KeyValue[] {
+export function operationsOf({ kind, entries, ttlMs, clearTtl }: Command, mayKeepTtls = true): readonly KeyValue[] {
   if (kind === CommandKind.CMD_TRANSACTION) return entries;
   if (kind === CommandKind.CMD_EXECUTE) return entries.map((entry) => ({ ...entry, ops: TxnOp.TXN_GET }));
+  const put = TxnOp.TXN_PUT | (mayKeepTtls && ttlMs === 0 && !clearTtl ? TxnOp.TXN_KEEP_TTL : 0);
   return entries.map((entry) => ({
     ...entry,
     ttlMs,
-    ops: TxnOp.TXN_CHECK | (entry.remove ? TxnOp.TXN_DELETE : TxnOp.TXN_PUT),
+    mustExist: false,
+    ops: TxnOp.TXN_CHECK | (entry.remove ? TxnOp.TXN_DELETE : put),
   }));
 }
 
@@ -217,6 +224,7 @@ export function refusalByChecks(
   for (const entry of inKeyOrder(operations.filter((each) => isCheck(each) || keepsTtl(each)))) {
     const value = view(readKey(entry));
     if (isCheck(entry) && !holds(entry, value, context)) return checkFailed(command, entry, context);
+    if (entry.mustExist && value === undefined && keepsTtls(context)) return checkFailed(command, entry, context);
     if (!readsMetadata(entry)) continue;
     if (isRevisionCheck(entry) || dataKey(entry) !== countedKey) versionedBytes += value?.length ?? 0;
     countedKey = dataKey(entry);
@@ -249,13 +257,14 @@ export function readValues(
   view: View,
   operations: readonly KeyValue[],
   revisionOf: ApplyContext["revisionOf"],
+  ttlOf?: (key: string) => number,
 ): TxnValue[] | undefined {
   const values: TxnValue[] = [];
   let bytes = 0;
   for (const entry of operations.filter(isGet)) {
     const value = view(dataKey(entry)) ?? null;
     if ((bytes += value?.length ?? 0) > TRANSACTION_LIMITS.resultBytes) return undefined;
-    values.push({ value, revision: (value && revisionOf?.(dataKey(entry))) ?? 0 });
+    values.push({ value, revision: (value && revisionOf?.(dataKey(entry))) ?? 0, ttlMs: ttlOf?.(dataKey(entry)) ?? 0 });
   }
   return values;
 }
@@ -280,7 +289,7 @@ export function changeOf(key: string, write: KeyValue, nowMs: number, keptExpiry
 
 /** Evaluates a command's checks and writes in this region, and all its gets. */
 export function evaluate(view: View, command: Command, context: ApplyContext): Decision {
-  const all = operationsOf(command);
+  const all = operationsOf(command, keepsTtls(context));
   const local = localEntries(command, all);
   const refusal = refusalByChecks(view, command, local, context) ?? refusalByRanges(command, context);
   if (refusal !== undefined) return refusal;

@@ -18,7 +18,15 @@ import { CommandKind, TRANSACTION_LIMITS, toBytes } from "@rhea/proto";
 import { TxnFailure, TxnOp, TxnRecord, TxnResult, TxnShareKind, TxnStepKind } from "@rhea/proto";
 import type { Command, KeyValue, KeyValueInit, TxnIntent, TxnStep } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../../format/keys.js";
-import { applied, inKeyOrder, type Change, type Decision, type ApplyContext, type View } from "../commands/decision.js";
+import {
+  applied,
+  inKeyOrder,
+  keepsTtls,
+  type Change,
+  type Decision,
+  type ApplyContext,
+  type View,
+} from "../commands/decision.js";
 import { EXECUTE_RULE, valuesTooLarge } from "../commands/execute.js";
 import { decodeIntentRow, encodeIntentRow, withShare, withoutAttempt, type IntentRow } from "./intent-row.js";
 import {
@@ -69,8 +77,12 @@ function pendingWrite(entry: KeyValue, context: ApplyContext): Pick<IntentRow, "
 }
 
 /** An intent postpones its key's expiry until after the resolve. */
-function keptExpiryOf({ write, kept }: TxnIntent, { timestamp, epochVersion }: ApplyContext): number | undefined {
-  if (write === null || kept === null) return undefined;
+function keptExpiryOf(
+  { kept }: TxnIntent,
+  write: KeyValue,
+  { timestamp, epochVersion }: ApplyContext,
+): number | undefined {
+  if (kept === null) return undefined;
   return kept.version === epochVersion ? Math.max(kept.expiresAt, timestamp + 1) : timestamp + write.ttlMs;
 }
 
@@ -81,7 +93,10 @@ function prepare(view: View, command: Command, context: ApplyContext): Decision 
   const { id, primaryKey, sharesReads } = stepOf(command);
   const refusal = refusalByChecks(view, command, entries, context);
   if (refusal !== undefined) return refusal;
-  const values = readValues(view, entries, context.revisionOf);
+  // A procedure's writes are not known yet, so each of its keys is ready to keep its expiry.
+  const expiryOf = keepsTtls(context) && !sharesReads ? context.expiryOf : undefined;
+  const ttlOf = (key: string): number => (expiryOf?.(key) ?? context.timestamp) - context.timestamp;
+  const values = readValues(view, entries, context.revisionOf, ttlOf);
   if (values === undefined || ranges?.isTooLarge === true) return tooLarge(entries);
   const writes = lastWrites(entries);
   const withIntent = (row: IntentRow, entry: KeyValue): IntentRow => {
@@ -93,7 +108,9 @@ function prepare(view: View, command: Command, context: ApplyContext): Decision 
     const last = writes.get(dataKey(entry));
     if (isLockCheck(entry) || (sharesReads && last === undefined))
       return withShare(row, { id, primaryKey, kind: shareKindOf(view, entry), range: null });
-    const pending = last && pendingWrite(last, context);
+    const expiresAt = expiryOf?.(dataKey(entry));
+    const kept = expiresAt === undefined ? undefined : { kept: { expiresAt, version: context.epochVersion } };
+    const pending = last ? pendingWrite(last, context) : kept;
     return row.id === id ? row : { id, primaryKey, token: revision, ...pending, shares: row.shares };
   };
   const changed = new Map<string, IntentRow>();
@@ -129,8 +146,13 @@ function commit(localView: View, command: Command, context: ApplyContext): Decis
     return value ? asBuffer(value) : undefined;
   };
   const revisionOf = (key: string): number | undefined => remoteValues.get(key)?.revision ?? context.revisionOf?.(key);
+  const expiryOf = (key: string): number | undefined => {
+    const ttlMs = remoteValues.get(key)?.ttlMs;
+    if (ttlMs === undefined) return context.expiryOf?.(key);
+    return ttlMs === 0 ? undefined : context.timestamp + ttlMs;
+  };
   const decision = isProcedure
-    ? EXECUTE_RULE.decide(view, command, context)
+    ? EXECUTE_RULE.decide(view, command, { ...context, expiryOf })
     : evaluate(view, command, { ...context, revisionOf });
   const computed = new Map(decision.changes.filter(({ key }) => intents.has(key)).map((one) => [one.key, one]));
   // Committing an intent without a write is the same as aborting it, which needs no record.
@@ -150,8 +172,9 @@ function commit(localView: View, command: Command, context: ApplyContext): Decis
 /** Each region has its own clock, so an expiry is sent as a TTL. */
 function writeOf(change: Change | undefined, nowMs: number): KeyValueInit {
   if (change === undefined) return {};
-  const { value, expiresAt = nowMs } = change;
-  return value === undefined ? { ops: TxnOp.TXN_DELETE } : { ops: TxnOp.TXN_PUT, value, ttlMs: expiresAt - nowMs };
+  const { value, expiresAt = nowMs, isExpiryKept } = change;
+  const ops = TxnOp.TXN_PUT | (isExpiryKept ? TxnOp.TXN_KEEP_TTL : 0);
+  return value === undefined ? { ops: TxnOp.TXN_DELETE } : { ops, value, ttlMs: expiresAt - nowMs };
 }
 
 /** Removes the attempt's intents, and applies the writes of those that were committed. */
@@ -167,7 +190,8 @@ function resolve(view: View, command: Command, context: ApplyContext): Decision 
     // An intent that a late prepare has created again has a newer token. Its write could overwrite later ones.
     if (intent.token !== tokens[at]) continue;
     const write = isWrite(entry) ? entry : intent.write;
-    if (write !== null) changes.push(changeOf(dataKey(entry), write, context.timestamp, keptExpiryOf(intent, context)));
+    if (write !== null)
+      changes.push(changeOf(dataKey(entry), write, context.timestamp, keptExpiryOf(intent, write, context)));
     if (write !== null && isPut(write)) putKeys.push(entry.key);
   }
   if (!withRevisions) return applied(changes);

@@ -142,6 +142,24 @@ async function transactions(log: Recorder): Promise<void> {
   );
 }
 
+async function keptTtls(log: Recorder): Promise<void> {
+  const own = { key: bytes("u") };
+  await log.call("put a key to update", { kind: Kind.CMD_PUT, ...row("u", "1"), ttlMs });
+  await log.call("getAndPut keeps a TTL", { kind: Kind.CMD_GET_AND_PUT, ...row("u", "2") });
+  const entries = [{ ...row("u", "3"), expect: bytes("2") }];
+  await log.call("compareAndPutAll keeps a TTL", { kind: Kind.CMD_COMPARE_AND_PUT_ALL, entries });
+  const procedure = { name: "swap", version: 1 };
+  await log.call("execute keeps a TTL", { kind: Kind.CMD_EXECUTE, procedure, entries: [own], value: bytes("4") });
+  const attempt = { id: "u", primaryKey: bytes("z"), term: FIRST_TERM };
+  const step = (txn: TxnStepInit, entry: KeyValueInit) => ({ ...atomic(entry), txn: { ...attempt, ...txn } });
+  await log.log("prepare a procedure's key", step({ kind: TxnStepKind.TXN_PREPARE }, { ...own, ops: TxnOp.TXN_GET }));
+  const keep = { ...row("u", "5"), ops: TxnOp.TXN_PUT | TxnOp.TXN_KEEP_TTL };
+  await log.log("resolve it", step({ kind: TxnStepKind.TXN_RESOLVE, tokens: [revisionOf(log)] }, { ...keep, ttlMs }));
+  await log.call("clear a TTL", { kind: Kind.CMD_GET_AND_PUT, ...row("u", "6"), clearTtl: true });
+  await log.call("delete the updated key", { kind: Kind.CMD_DELETE, ...own });
+  await log.call("keep the TTL of an absent key", atomic({ ...keep, mustExist: true }));
+}
+
 /** The command with the idempotency key `id`, of the request `fingerprint`. */
 function keyed(id: number, command: CommandInit, { fingerprint = id, provisional = false } = {}): CommandInit {
   const idempotency = { fingerprint: Buffer.alloc(FINGERPRINT_BYTES, fingerprint), provisional };
@@ -228,6 +246,16 @@ async function standby(log: Recorder): Promise<void> {
 }
 
 export async function recordRegionCommands(log: Recorder): Promise<void> {
-  for (const part of [values, counters, locks, transactions, idempotencyKeys, splitAndMerge, maintenance, standby])
+  for (const part of [
+    values,
+    counters,
+    locks,
+    transactions,
+    keptTtls,
+    idempotencyKeys,
+    splitAndMerge,
+    maintenance,
+    standby,
+  ])
     await part(log);
 }

@@ -25,7 +25,7 @@ type Entry struct {
 // Condition makes a write fail with [ErrConditionFailed] unless it holds. It is also a [PutOption].
 type Condition func(*request)
 
-// PutOption is a [Condition], [WithTTL] or [KeepTTL].
+// PutOption is a [Condition], [WithTTL], [KeepTTL] or [NoTTL].
 type PutOption interface{ apply(*request) }
 
 type parameter struct{ name, value string }
@@ -44,8 +44,11 @@ func IfAbsent() Condition { return func(r *request) { r.header.Set("If-None-Matc
 // WithTTL makes the key expire.
 func WithTTL(ttl time.Duration) PutOption { return parameter{"ttlMs", formatMs(ttl)} }
 
-// KeepTTL leaves the key's expiry as it is.
+// KeepTTL leaves the key's expiry as it is. The put fails with [ErrNotFound] if the key does not exist.
 func KeepTTL() PutOption { return parameter{"keepTtl", "true"} }
+
+// NoTTL makes the key permanent, also in a put with [IfVersion].
+func NoTTL() PutOption { return parameter{"keepTtl", "false"} }
 
 // A proxy that compresses may add W/ or a suffix.
 var etag = regexp.MustCompile(`^(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"$`)
@@ -64,7 +67,8 @@ func (c *Client) Get(ctx context.Context, key string) (Entry, error) {
 	return Entry{key, got.body, got.version(), time.Duration(ttlMs) * time.Millisecond}, nil
 }
 
-// Put writes a key and returns its new version. Without [WithTTL] or [KeepTTL], the key becomes permanent.
+// Put writes a key and returns its new version. By default the key becomes permanent, but with [IfVersion] it keeps
+// its expiry.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
 	written, err := c.put(ctx, key, value, options)
 	if err != nil {
@@ -74,6 +78,9 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, options ...P
 }
 
 func (c *Client) put(ctx context.Context, key string, value []byte, options []PutOption) (*response, error) {
+	if err := requireValue(key, value); err != nil {
+		return nil, err
+	}
 	r := keyRequest("PUT", "kv", key)
 	// net/http may still be reading the body after a call has failed.
 	r.body = append(r.body, value...)

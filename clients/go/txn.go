@@ -14,12 +14,16 @@ type Txn struct {
 	Puts    []Put
 }
 
-// Put is a write in a transaction. Without TTL or KeepTTL, the key becomes permanent.
+// Put is a write in a transaction. By default the key keeps its expiry if the transaction checks or gets it, and
+// otherwise becomes permanent.
 type Put struct {
-	Key     string
-	Value   []byte
-	TTL     time.Duration
+	Key   string
+	Value []byte
+	TTL   time.Duration
+	// KeepTTL is as the option [KeepTTL].
 	KeepTTL bool
+	// NoTTL makes the key permanent.
+	NoTTL bool
 }
 
 // TxnResult is in the order of the transaction's Gets and Puts.
@@ -63,6 +67,14 @@ func (c *Client) ListForTxn(ctx context.Context, keys Range) ([]Entry, Check, er
 // Commit runs a transaction. If a check does not hold, it fails with [ErrConditionFailed], and [Error.FailedCheck]
 // says which.
 func (c *Client) Commit(ctx context.Context, txn Txn) (TxnResult, error) {
+	for _, put := range txn.Puts {
+		if err := requireValue(put.Key, put.Value); err != nil {
+			return TxnResult{}, err
+		}
+		if put.KeepTTL && put.NoTTL {
+			return TxnResult{}, invalid("the put of key %q has both KeepTTL and NoTTL", put.Key)
+		}
+	}
 	keyOnly := func(key string) fields { return fields{"keyBase64": []byte(key)} }
 	body := fields{
 		"checks":  convert(txn.Checks, func(check Check) fields { return check.fields }),
@@ -89,8 +101,8 @@ func (p Put) fields() fields {
 	if p.TTL != 0 {
 		result["ttlMs"] = milliseconds(p.TTL)
 	}
-	if p.KeepTTL {
-		result["keepTtl"] = true
+	if p.KeepTTL || p.NoTTL {
+		result["keepTtl"] = p.KeepTTL
 	}
 	return result
 }

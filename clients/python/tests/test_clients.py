@@ -34,6 +34,11 @@ class BlockingTest(unittest.TestCase):
         entry = self.kv.update(self.key, lambda _: f"{threading.get_ident()} {self.kv.get(self.key)}")
         self.assertEqual(entry.value.decode(), f"{threading.get_ident()} None")
 
+    def test_lists_no_value_with_keys_only(self):
+        version = self.kv.put(self.key, "value")
+        (entry,) = self.kv.list(self.key, keys_only=True)
+        self.assertEqual(vars(entry), {"key": self.key, "version": version, "ttl": None})
+
     def test_works_in_a_forked_child_and_then_in_the_parent(self):
         self.kv.put(self.key, "parent")
         child = multiprocessing.get_context("fork").Process(target=self.kv.put, args=(self.key, "child"))

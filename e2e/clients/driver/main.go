@@ -37,17 +37,20 @@ func text[T ~string | ~[]byte](data T) string {
 type object = map[string]any
 
 type command struct {
-	ID, Target                                                int
-	Op, Holder, Position                                      string
-	Key, Prefix                                               latin1
-	Value                                                     *latin1
-	Version                                                   *rhea.Version
-	TTLMs, TimeoutMs, Count                                   int64
-	WaitMs                                                    *int64
-	KeepTTL, Absent, Reverse, KeysOnly, Previous, List, Saved bool
-	Checks, Puts                                              []command
-	Gets, Deletes                                             []latin1
+	ID, Target                                       int
+	Op, Holder, Position                             string
+	Key, Prefix                                      latin1
+	Value                                            *latin1
+	Version                                          *rhea.Version
+	TTLMs, TimeoutMs, Count                          int64
+	WaitMs                                           *int64
+	KeepTTL                                          *bool
+	Absent, Reverse, KeysOnly, Previous, List, Saved bool
+	Checks, Puts                                     []command
+	Gets, Deletes                                    []latin1
 }
+
+func (c command) keepsTTL(given bool) bool { return c.KeepTTL != nil && *c.KeepTTL == given }
 
 func ms(count int64) time.Duration { return time.Duration(count) * time.Millisecond }
 
@@ -224,8 +227,11 @@ func put(ctx context.Context, c command) (rhea.Version, error) {
 	if c.TTLMs != 0 {
 		options = append(options, rhea.WithTTL(ms(c.TTLMs)))
 	}
-	if c.KeepTTL {
+	if c.keepsTTL(true) {
 		options = append(options, rhea.KeepTTL())
+	}
+	if c.keepsTTL(false) {
+		options = append(options, rhea.NoTTL())
 	}
 	return kv.Put(ctx, string(c.Key), []byte(*c.Value), options...)
 }
@@ -274,7 +280,7 @@ func commit(ctx context.Context, c command) (any, error) {
 		txn.Deletes = append(txn.Deletes, string(key))
 	}
 	for _, p := range c.Puts {
-		txn.Puts = append(txn.Puts, rhea.Put{Key: string(p.Key), Value: []byte(*p.Value), TTL: ms(p.TTLMs), KeepTTL: p.KeepTTL})
+		txn.Puts = append(txn.Puts, rhea.Put{Key: string(p.Key), Value: []byte(*p.Value), TTL: ms(p.TTLMs), KeepTTL: p.keepsTTL(true), NoTTL: p.keepsTTL(false)})
 	}
 	result, err := kv.Commit(ctx, txn)
 	gets := make([]object, len(result.Gets))

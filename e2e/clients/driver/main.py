@@ -50,7 +50,7 @@ def to_json(value):
         return value.start
     if isinstance(value, rheakv.Holder | rheakv.TransactionResult):
         return vars(value)
-    both = {"key": value.key.encode("utf-8", "surrogateescape"), "value": value.value}
+    both = {"key": value.key.encode("utf-8", "surrogateescape"), "value": getattr(value, "value", b"")}
     if isinstance(value, rheakv.Change):
         return both | {"kind": value.kind, "previous": value.previous or b""}
     return both | {"version": value.version, "hasTtl": value.ttl is not None}

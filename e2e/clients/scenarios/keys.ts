@@ -44,6 +44,16 @@ export const KEY_SCENARIOS: Scenarios = {
     assert.equal(await hasTtl(), true);
     await client.call("put", { key, value: "5" });
     assert.equal(await hasTtl(), false);
+    for (const keepTtl of [undefined, false]) {
+      const named = keepTtl === undefined ? {} : { keepTtl };
+      const version = await client.call("put", { key, value: "6", ttlMs: LONG_MS });
+      await client.call("put", { key, value: "7", version, ...named });
+      assert.equal(await hasTtl(), keepTtl ?? true);
+      await client.call("put", { key, value: "8", ttlMs: LONG_MS });
+      await client.call("txn", { checks: [{ key, value: "8" }], puts: [{ key, value: "9", ...named }] });
+      assert.equal(await hasTtl(), keepTtl ?? true);
+    }
+    await assert.rejects(client.call("put", { key: `${key}/absent`, value: "", keepTtl: true }), { code: "NOT_FOUND" });
   },
 
   async "names the cause of a refusal, and does not retry it"({ client, proxy, key }) {

@@ -16,7 +16,7 @@ from ._errors import (
     UnavailableError,
 )
 from ._lease import Lease, LiveKey, Lock
-from ._values import Change, Check, Entry, Holder, Put, TransactionResult
+from ._values import Change, Check, Entry, Holder, KeyEntry, Put, TransactionResult
 from ._version import __version__
 from ._watch import AsyncWatch
 
@@ -30,6 +30,7 @@ __all__ = [
     "ConditionFailedError",
     "Entry",
     "Holder",
+    "KeyEntry",
     "Lease",
     "LeaseLostError",
     "LiveKey",

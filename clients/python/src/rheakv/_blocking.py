@@ -8,13 +8,13 @@ import weakref
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
 
 from ._client import AsyncClient, Update, pages
 from ._errors import RheaError
 from ._lease import L, LiveKey, Lock, acquire, write_live_key
 from ._request import Request
-from ._values import Change, Data, Entry, Holder
+from ._values import Change, Data, Entry, Holder, KeyEntry
 from ._watch import AsyncWatch
 
 P = ParamSpec("P")
@@ -187,6 +187,30 @@ class Client:
             if entry := runner.run(update.write(change(runner.run(update.read())))):
                 return entry
 
+    @overload
+    def list(
+        self,
+        prefix: Data = "",
+        *,
+        start: Data = "",
+        end: Data = "",
+        keys_only: Literal[False] = False,
+        reverse: bool = False,
+        timeout: float | None = None,
+    ) -> Generator[Entry]: ...
+
+    @overload
+    def list(
+        self,
+        prefix: Data = "",
+        *,
+        start: Data = "",
+        end: Data = "",
+        keys_only: bool,
+        reverse: bool = False,
+        timeout: float | None = None,
+    ) -> Generator[Entry | KeyEntry]: ...
+
     def list(
         self,
         prefix: Data = "",
@@ -196,12 +220,12 @@ class Client:
         keys_only: bool = False,
         reverse: bool = False,
         timeout: float | None = None,
-    ) -> Generator[Entry]:
+    ) -> Generator[Entry | KeyEntry]:
         """See AsyncClient.list."""
         runner = self._runner()
         request = Request.on_range("kv", prefix, start, end, keysOnly=keys_only, reverse=reverse)
         for entries in runner.iterate(pages(runner.client._gateways, request, timeout)):
-            yield from entries
+            yield from map(KeyEntry.of, entries) if keys_only else entries
 
     @contextmanager
     def keep_alive(

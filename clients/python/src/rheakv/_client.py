@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from itertools import count
-from typing import Self
+from typing import Literal, Self, overload
 
 from ._errors import CompactedError, ConditionFailedError, RheaError
 from ._gateways import Gateways, backoff
@@ -20,6 +20,7 @@ from ._values import (
     Entry,
     Holder,
     Json,
+    KeyEntry,
     Put,
     TransactionResult,
     from_put,
@@ -95,16 +96,19 @@ class AsyncClient:
         value: Data,
         *,
         ttl: float | None = None,
-        keep_ttl: bool = False,
+        keep_ttl: bool | None = None,
         if_version: str | None = None,
         if_absent: bool = False,
         timeout: float | None = None,
     ) -> str:
-        """Writes a key and returns its new version. Without `ttl` or `keep_ttl`, the key becomes permanent.
+        """Writes a key and returns its new version.
+
+        Without `ttl` the key becomes permanent, but with `if_version` it keeps its expiry. `keep_ttl=False` makes it
+        permanent in any case. `keep_ttl=True` keeps the expiry, and fails with the code NOT_FOUND for an absent key.
 
         Raises ConditionFailedError unless `if_version` and `if_absent` hold.
         """
-        request = Request.on_key("PUT", "kv", key, ttlMs=to_ms(ttl), keepTtl=keep_ttl or None)
+        request = Request.on_key("PUT", "kv", key, ttlMs=to_ms(ttl), keepTtl=keep_ttl)
         request.body = to_bytes(value)
         return (await self._send(request.only_if(if_version, if_absent), timeout)).version
 
@@ -160,6 +164,30 @@ class AsyncClient:
         found = [None if got.get("absent") else to_entry(got) for got in result["gets"]]
         return TransactionResult(found, [put.get("version", "") for put in result["puts"]])
 
+    @overload
+    def list(
+        self,
+        prefix: Data = "",
+        *,
+        start: Data = "",
+        end: Data = "",
+        keys_only: Literal[False] = False,
+        reverse: bool = False,
+        timeout: float | None = None,
+    ) -> AsyncGenerator[Entry]: ...
+
+    @overload
+    def list(
+        self,
+        prefix: Data = "",
+        *,
+        start: Data = "",
+        end: Data = "",
+        keys_only: bool,
+        reverse: bool = False,
+        timeout: float | None = None,
+    ) -> AsyncGenerator[Entry | KeyEntry]: ...
+
     async def list(
         self,
         prefix: Data = "",
@@ -169,7 +197,7 @@ class AsyncClient:
         keys_only: bool = False,
         reverse: bool = False,
         timeout: float | None = None,
-    ) -> AsyncGenerator[Entry]:
+    ) -> AsyncGenerator[Entry | KeyEntry]:
         """Yields the entries with `prefix`, from `start` and below `end`, as they were at one instant.
 
         It reads page by page, and `timeout` applies to each. It raises CompactedError if the snapshot has expired, as
@@ -178,7 +206,7 @@ class AsyncClient:
         request = Request.on_range("kv", prefix, start, end, keysOnly=keys_only, reverse=reverse)
         async for entries in pages(self._gateways, request, timeout):
             for entry in entries:
-                yield entry
+                yield KeyEntry.of(entry) if keys_only else entry
 
     async def _list_all(self, request: Request, timeout: float | None) -> tuple[Entries, Json]:
         """Returns all entries and the last page. It starts again if the snapshot expires."""
@@ -307,7 +335,12 @@ class Update:
         exists, timeout = self._version is not None, self._deadline - time.monotonic()
         try:
             version = await self._client.put(
-                self._key, value, keep_ttl=exists, if_version=self._version, if_absent=not exists, timeout=timeout
+                self._key,
+                value,
+                keep_ttl=exists or None,
+                if_version=self._version,
+                if_absent=not exists,
+                timeout=timeout,
             )
         except ConditionFailedError:
             await asyncio.sleep(backoff(next(self._conflicts)) / 4)

@@ -49,6 +49,19 @@ class Entry:
     """The seconds until the key expires, if it does. Only `get` and lists report it."""
 
 
+@dataclass(frozen=True)
+class KeyEntry:
+    """An Entry of a list with `keys_only`. It has no value."""
+
+    key: str
+    version: str
+    ttl: float | None = None
+
+    @classmethod
+    def of(cls, entry: Entry) -> Self:
+        return cls(entry.key, entry.version, entry.ttl)
+
+
 def to_entry(wire: Json) -> Entry:
     ttl = wire["ttlMs"] / 1000 if "ttlMs" in wire else None
     return Entry(to_text(from_field("key", wire)), from_field("value", wire) or b"", wire.get("version", ""), ttl)
@@ -114,16 +127,19 @@ class Check:
 
 @dataclass(frozen=True)
 class Put:
-    """A write in a transaction. Without `ttl`, in seconds, or `keep_ttl`, the key becomes permanent."""
+    """A write in a transaction, with `ttl` and `keep_ttl` as in `put`.
+
+    By default the key keeps its expiry if the transaction checks or gets it, and otherwise becomes permanent.
+    """
 
     key: Data
     value: Data
     ttl: float | None = field(default=None, kw_only=True)
-    keep_ttl: bool = field(default=False, kw_only=True)
+    keep_ttl: bool | None = field(default=None, kw_only=True)
 
 
 def from_put(put: Put) -> Json:
-    options = {"ttlMs": to_ms(put.ttl), "keepTtl": put.keep_ttl or None}
+    options = {"ttlMs": to_ms(put.ttl), "keepTtl": put.keep_ttl}
     given = {name: value for name, value in options.items() if value is not None}
     return to_field("key", put.key) | to_field("value", put.value) | given
 

@@ -20,11 +20,10 @@ export interface CacheOptions extends KeyRange, CallOptions, StalenessOptions {
 }
 
 /**
- * A range in memory that follows the cluster. Reads with no `await` between them see one recent instant. They throw
- * INVALID_ARGUMENT for keys outside the range, and {@link Cache.error} once the cache has ended.
+ * A range in memory that follows the cluster. Reads with no `await` between them see one recent instant. They return
+ * copies, and throw INVALID_ARGUMENT for keys outside the range, and {@link Cache.error} once the cache has ended.
  */
 export interface Cache {
-  /** Do not modify the buffer. */
   get(key: Key): Buffer | undefined;
   getEntry(key: Key): CacheEntry | undefined;
   has(key: Key): boolean;

@@ -12,7 +12,7 @@ import { ChangeKind, type KeyChange } from "@rhea/proto";
 import type { Range } from "../keys.js";
 import { encodeVersion, type Version } from "../version.js";
 
-/** A key in a cache. All readers share its buffers, so do not modify them. */
+/** A key in a cache. */
 export interface CacheEntry {
   readonly key: Buffer;
   readonly value: Buffer;

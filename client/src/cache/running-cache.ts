@@ -36,6 +36,13 @@ interface Listing {
   readonly position: Position;
 }
 
+/** A reader that changed the cache's own buffers would change what all later readers get. */
+const copyOf = ({ key, value, version }: CacheEntry): CacheEntry => ({
+  key: Buffer.from(key),
+  value: Buffer.from(value),
+  version,
+});
+
 /** `warn` is the default for `onError`. */
 export function createCacheCalls(
   ctx: CallContext,
@@ -89,14 +96,20 @@ class RunningCache implements Cache {
   }
 
   get(key: Key): Buffer | undefined {
-    return this.getEntry(key)?.value;
+    const entry = this.#find(key);
+    return entry && Buffer.from(entry.value);
   }
 
   has(key: Key): boolean {
-    return this.getEntry(key) !== undefined;
+    return this.#find(key) !== undefined;
   }
 
   getEntry(key: Key): CacheEntry | undefined {
+    const entry = this.#find(key);
+    return entry && copyOf(entry);
+  }
+
+  #find(key: Key): CacheEntry | undefined {
     const bytes = encodeKey(key);
     const name = toLatin1(bytes);
     if (!isInRange(name, this.#range.start, this.#range.end))
@@ -108,7 +121,7 @@ class RunningCache implements Cache {
     const given = encodeRange(checkOptions(CACHE_RANGE, range, "entries") ?? {});
     const wanted = { start: given.start || this.#range.start, end: given.end || this.#range.end };
     if (!isWithin(wanted, this.#range)) throw outsideError("the range", "cache", this.#range);
-    return this.#contents.inRange(wanted);
+    return this.#contents.inRange(wanted).map(copyOf);
   }
 
   get size(): number {

@@ -25,6 +25,12 @@ describe("a cache @slow", () => {
     assert.deepEqual(cache.getEntry("c/a"), await time.finish(client.getEntry("c/a")));
   });
 
+  it("is not changed by a reader that changes its results", async () => {
+    const { cache, contents } = await start();
+    for (const bytes of [cache.get("c/b"), cache.getEntry("c/b")?.value, cache.entries()[1]?.key]) bytes?.fill("x");
+    assert.deepEqual(contents(), ["c/b=0", "c/z=0"]);
+  });
+
   it("is stale in each outage, and lists again when the changes are gone", async () => {
     const calls: string[] = [];
     const { proxy, stores, time, cache, changes, contents } = await start({

@@ -357,7 +357,7 @@ describe("an embedded node under PD", function () {
     assert.equal(String(await moved!.getAndPut("a", "2")), "1");
 
     await until("it has a replica", async () => moved!.hasReplica("a"), WAIT_MS);
-    await rheactl("drain", String(moved!.storeId));
+    await rheactl("drain", "--no-wait", String(moved!.storeId));
     await until("it is told", async () => missed.includes(false), WAIT_MS);
     assert.equal(moved!.hasReplica("a"), false);
   });

@@ -134,7 +134,7 @@ describe("rheactl", () => {
       drained.push(storeId);
       return { store: null, drainBlocked: "" } as StoreInfo;
     };
-    for (const store of ["two", "3"]) assert.equal((await rheactl(["drain", store])).code, 0);
+    for (const store of ["two", "3"]) assert.equal((await rheactl(["drain", store, "--no-wait"])).code, 0);
     assert.deepEqual(drained, [2, 3]);
     const { code, err } = await rheactl(["drain", "three"]);
     assert.deepEqual(
@@ -155,7 +155,7 @@ describe("rheactl", () => {
       drained.push(storeId);
       return { store: null, drainBlocked: "" } as StoreInfo;
     };
-    for (const store of ["two", "three"]) await rheactl(["drain", store]);
+    for (const store of ["two", "three"]) await rheactl(["drain", store, "--no-wait"]);
     assert.deepEqual(drained, [9, 3]);
   });
 

@@ -354,7 +354,8 @@ function addChangeCommands(program: Command, run: Runner): void {
   program
     .command("drain <store>")
     .description("move all regions off a store")
-    .option("--wait", "return once the store is empty, however long that takes")
+    .option("--wait", "return once the store is empty, however long that takes; the default")
+    .option("--no-wait", "return once PD has accepted it")
     .action(run(drain));
   program.command("cancel-drain <store>").description("let a draining store keep its regions").action(run(cancelDrain));
   program

@@ -1,11 +1,10 @@
 /**
  * Commands that change regions and stores through PD: split, merge, transfer-leader, add-peer, remove-peer, drain, ...
  * PD carries out an operation on its own, so it continues if the command stops waiting. One that is still running at
- * the timeout gets a warning, not an error.
+ * the timeout fails the command.
  */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type Operation, type OperationRequest, type StoreInfo } from "@rhea/client";
-import { warn } from "../diagnostics.js";
 import { OPERATION_HEADERS, operationJson, operationRow } from "./cluster.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { waitUntilDrained } from "./drain-wait.js";
@@ -44,7 +43,10 @@ async function runOperation(context: CommandContext, request: OperationRequest, 
     throw new RheaError("OPERATION_REFUSED", `operation ${operationId} ended ${operation.state}: ${operation.message}`);
   }
   if (operation.state === "running" && options.wait !== false) {
-    warn(context, `operation ${operationId} is still running: see rheactl operations`);
+    throw new RheaError(
+      "DEADLINE_EXCEEDED",
+      `operation ${operationId} is still running, and goes on: see rheactl operations, or raise --timeout`,
+    );
   }
 }
 
@@ -136,11 +138,11 @@ async function printStore(context: CommandContext, info: StoreInfo): Promise<voi
   );
 }
 
-/** `drain STORE`: moves all regions off it; `--wait` follows it to the end. */
+/** `drain STORE`: moves all regions off it, however long that takes. */
 export async function drain(context: CommandContext, store: string, options: WaitOptions): Promise<void> {
   const storeId = await storeIdOf(context, store);
   const begun = await (await context.admin()).drainStore(storeId, { origin: "user" });
-  await printStore(context, options.wait === true ? await waitUntilDrained(context, storeId) : begun);
+  await printStore(context, options.wait === false ? begun : await waitUntilDrained(context, storeId));
 }
 
 export async function cancelDrain(context: CommandContext, store: string): Promise<void> {
@@ -153,4 +155,6 @@ export async function cancelOperation(context: CommandContext, id: string): Prom
   const operation = await (await context.admin()).cancelOperation(operationId, { origin: "user" });
   if (operation === null) throw new RheaError("NOT_FOUND", `operation ${operationId}: PD does not know it`);
   await print(context, operationJson(operation), OPERATION_HEADERS, [operationRow(operation)]);
+  if (operation.state === "succeeded")
+    throw new RheaError("OPERATION_REFUSED", `operation ${operationId} had already succeeded, so it was not cancelled`);
 }

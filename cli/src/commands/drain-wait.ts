@@ -1,4 +1,4 @@
-/** `drain --wait`. */
+/** Follows a drain to its end. */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type StoreInfo } from "@rhea/client";
 import { startProgress } from "../diagnostics.js";

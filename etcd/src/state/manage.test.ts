@@ -62,7 +62,7 @@ describe("a keyspace's weight", () => {
 });
 
 describe("a keyspace that is deleted", () => {
-  it("ends its calls, leaves no row, and shows nothing in the next of its name @slow", async () => {
+  it("ends its calls, leaves only its revision, and shows nothing in the next of its name @slow", async () => {
     const rig = await Rig.start();
     const caller = rig.at(2);
     await caller.fill(keysUpTo(1_200));
@@ -88,14 +88,18 @@ describe("a keyspace that is deleted", () => {
       );
     await rig.time.advance(100);
     assert.deepEqual(
-      [1, 2, 3].map((storeId) => rig.peer(storeId).published.size),
-      [0, 0, 0],
+      [1, 2, 3].map((storeId) => [...rig.peer(storeId).published.keys()].join()),
+      ["f", "f", "f"],
     );
 
+    const first = rig.peer(1).replica.state.formerRevision + 2;
     const made = await rig.manage({ action: CREATE, id: 2 });
-    assert.deepEqual([made.revision, made.compactedRevision, made.keys, made.leases, made.bytes], [1, 0, 0, 0, 200]);
+    assert.deepEqual(
+      [made.revision, made.compactedRevision, made.keys, made.leases, made.bytes],
+      [first, first, 0, 0, 200],
+    );
     assert.equal((await rig.manage({ action: DELETE })).state, KeyspaceState.KEYSPACE_SERVING);
-    const watch = await caller.watch({ ...ALL, startRevision: 1 });
+    const watch = await caller.watch({ ...ALL, startRevision: first });
     await caller.must("LeaseGrant", { id: 1n, ttl: 60 });
     await caller.must("Put", { key: "new", lease: 1n });
     await rig.time.advance(10_000);

@@ -225,7 +225,7 @@ describe("watchers", function () {
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2 });
     const call = (await rig.at(1).watch(ALL)).send({ progressRequest: {} });
     await rig.time.advance(1_000);
-    assert.deepEqual(call.responses.slice(1), [{ header: { revision: 1 }, watchId: -1n }]);
+    assert.deepEqual(call.responses.slice(1), [{ header: { revision: 6 }, watchId: -1n }]);
   });
 
   it("share one encoding of their events when many watch the same keys", async () => {

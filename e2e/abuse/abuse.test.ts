@@ -23,6 +23,7 @@ const KEPT = Array.from({ length: 50 }, (_, i) => `kept/${i}`).sort();
 const FOR_CLIENTS = [
   "Kv/Operations",
   "Kv/Routes",
+  "Kv/Revocation",
   "Pd/ClusterInfo",
   "Pd/Timestamps",
   "Pd/GetRegion",
@@ -92,7 +93,7 @@ describe("a cluster that is abused", function () {
   });
   after(() => cluster.close());
 
-  it("lets a client call seven methods, and another cluster or a certificate without a readable role none", async () => {
+  it("lets a client call eight methods, and another cluster or a certificate without a readable role none", async () => {
     for (const [caller, allowed] of [
       [await callerAs("client", "mallory"), FOR_CLIENTS],
       [await callerAs("admin", "root", CLUSTER_ID + 1), []],

@@ -126,7 +126,6 @@ export class Handshaker {
       const clusters = `${handshake.clusterId}, this store to ${clusterId}`;
       return new RheaError("CLUSTER_MISMATCH", `${from} belongs to cluster ${clusters}: check the addresses`);
     }
-    if (handshake.featureLevel < MIN_LEVEL) return tooOldError(from);
     if (handshake.toStoreId !== storeId) {
       const stores = `store ${handshake.toStoreId}, but this is store ${storeId}`;
       return new RheaError("NOT_FOUND", `${from} looks for ${stores}: refresh the address`);
@@ -134,6 +133,7 @@ export class Handshaker {
     const name = this.#nameOf?.(handshake.storeId);
     if (caller !== undefined && name !== undefined && caller.name !== name)
       return new RheaError("PERMISSION_DENIED", `${callerUri(caller)} may not speak for ${from}, which is ${name}`);
+    if (handshake.featureLevel < MIN_LEVEL) return tooOldError(from);
     const { incarnation, bootNonce, directoryId } = handshake;
     if (
       handshake.storeId === 0 ||

@@ -1,8 +1,8 @@
 /** PEM files (RFC 7468). */
-import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
+import { decoderFor } from "./input/text.js";
 
 /** Unlike `decodeText` it accepts any bytes, because tools write names in any encoding between the blocks. */
-export const decodePem = (bytes: Uint8Array): string => new TextDecoder(getBOMEncoding(bytes) ?? "utf-8").decode(bytes);
+export const decodePem = (bytes: Uint8Array): string => decoderFor(bytes, false).decode(bytes);
 
 export const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 

@@ -2,11 +2,13 @@
  * Text encodings. UTF-8 is accepted with or without a byte order mark (BOM), and UTF-16 with one, as Windows PowerShell
  * writes it. Line ends are left as they are.
  */
-import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { RheaError } from "../errors.js";
 
-const decoderFor = (head: Uint8Array): InstanceType<typeof TextDecoder> =>
-  new TextDecoder(getBOMEncoding(head) ?? "utf-8", { fatal: true });
+/** TextDecoder drops a BOM, but does not follow it. The libraries that do are ES modules, which Jest cannot load. */
+const ENCODING_BY_BOM: Readonly<Record<string, string>> = { "255,254": "utf-16le", "254,255": "utf-16be" };
+
+export const decoderFor = (head: Uint8Array, fatal = true): InstanceType<typeof TextDecoder> =>
+  new TextDecoder(ENCODING_BY_BOM[head.subarray(0, 2).join()], { fatal });
 
 function undecodable(file: string, cause: unknown): RheaError {
   const message = `${file}: the file is not UTF-8 text, or UTF-16 with a byte order mark: save it as UTF-8`;

@@ -95,7 +95,6 @@ export async function runProgram(program: Command, args: readonly string[], cli:
       return ERROR_CODES.INVALID_ARGUMENT.exit;
     }
     const advice = `see ${program.name().replace("-", " ")} --help`;
-    // The operator detects an old image by commander's words "unknown command" and "unknown option", so keep them.
     const what = isGroup
       ? "a command is missing"
       : thrown.message.replace(/^error: |\.$/g, "").replace("\n(Did", " (did");

@@ -55,7 +55,7 @@ export async function openRepositoryStorage(
   };
 }
 
-/** The operator passes the RheaCluster's name in the environment, because an older image would refuse a flag. */
+/** The operator passes the RheaCluster's name in the environment. */
 export function clusterNameOf({ env }: Pick<CliEnvironment, "env">): string | undefined {
   const name = env["RHEA_CLUSTER_NAME"];
   return name === "" ? undefined : name;

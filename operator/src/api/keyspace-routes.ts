@@ -4,7 +4,7 @@ import type { EtcdSpec } from "@rhea/resources";
 type Routes = Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain">;
 
 /**
- * Unused settings are undefined, because an older store refuses flags that it does not know. Lists are sorted, so that
+ * Unused settings are undefined, as running stores have recorded them. Lists are sorted, so that
  * reordering the spec restarts no store. `portOffset` separates the ports of local stores, which share one host. Every
  * key is present even without routes, because specs/pod-settings.ts lists them to detect a removed route.
  */

@@ -7,7 +7,7 @@ const desiredWith = (merge: MergeSpec) =>
   resolveCluster({ metadata: { name: "a" }, spec: { stores: { replicas: 3 }, regions: { merge } } }, 1);
 
 describe("regions.merge", () => {
-  it("is kept in force on PD, and gives flags only where it is set: an older image knows none of them", () => {
+  it("is kept in force on PD, and gives flags only where it is set", () => {
     const flags = (merge: MergeSpec) =>
       asFlags(pdSettings(desiredWith(merge))).filter((flag) => flag.includes("merge"));
     assert.deepEqual(flags({}), []);

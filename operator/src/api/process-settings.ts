@@ -1,8 +1,8 @@
 /**
  * Derives the configuration of stores and PD members from the spec. Pods get it as flags, local processes as YAML.
  *
- * A process refuses to start with a key that it does not know, and a pod may run an older image than the operator. So a
- * key that was added after the first release is passed only when the spec needs it.
+ * A process refuses to start with a key that it does not know, and a pod may run the previous release. So a new key
+ * is passed only when the spec needs it.
  */
 import { Document } from "yaml";
 import { flagName } from "@rhea/common";
@@ -38,12 +38,12 @@ export function clusterSettings(desired: DesiredCluster) {
 }
 
 export function pdSettings(desired: DesiredCluster): ProcessSettings {
-  // `isNew` matches the settings that an older image lacks. They are left out while they have PD's default.
   const keyed = Object.entries(clusterSettings(desired)).map(([name, value]) => {
     const row = CLUSTER_SETTINGS[name as ClusterSettingName];
-    const isNew = /^(learners|merge|locationLabels|isolationLevel)/.test(name);
+    const omitsDefault = /^(learners|merge|locationLabels|isolationLevel)/.test(name);
     // The plan sets the load-split threshold at run time, before any region could reach it.
-    if ((isNew && value === row.default) || name === "loadSplitKeysPerSecond") return [row.key, undefined] as const;
+    if ((omitsDefault && value === row.default) || name === "loadSplitKeysPerSecond")
+      return [row.key, undefined] as const;
     return [row.key, name === "locationLabels" ? desired.locationLabels : value] as const;
   });
   return {
@@ -58,7 +58,7 @@ export function storeSettings(desired: DesiredCluster): ProcessSettings {
   return { engine: desired.engine, logLevel: desired.logLevel, ...restartSettings(desired), ...auditSettings(desired) };
 }
 
-/** For every server. A change takes a restart. Unset while auditing is off, because an older image would refuse it. */
+/** For every server. A change takes a restart. Unset while auditing is off, as running pods have recorded it. */
 export function auditSettings({ audit }: { readonly audit?: AuditSpec }) {
   const enabled = audit?.enabled === true ? true : undefined;
   return { "audit.enabled": enabled, "audit.reads": audit?.reads === true ? enabled : undefined };
@@ -75,9 +75,8 @@ interface RestartSpecs {
 }
 
 /**
- * The settings of a store whose change takes a restart. Those that an older image does not know are left out unless
- * they are needed. Running stores are compared with a recorded copy of this result, so a key that gains a value for an
- * unchanged spec restarts them all when the operator is upgraded.
+ * The settings of a store whose change takes a restart. Running stores are compared with a recorded copy of this
+ * result, so a key that gains a value for an unchanged spec restarts them all when the operator is upgraded.
  */
 export function restartSettings({ raft = {}, changelog, procedures = {} }: RestartSpecs) {
   const { keepSeconds, maxBytes } = { ...DEFAULT_CHANGELOG, ...changelog };

@@ -10,7 +10,6 @@ export {
   describeFailure,
   describeRestore,
   errorCodeOf,
-  lacksBootstrap,
   onDemandStatus,
   parseResult,
   problemOf,

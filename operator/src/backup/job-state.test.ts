@@ -14,8 +14,7 @@ describe("the output of a job", () => {
     );
   });
 
-  it("explains an image without backups, and an exit without an error", () => {
-    assert.match(describeFailure("error INVALID_ARGUMENT: unknown command 'backup'", ""), /upgrade the cluster/);
+  it("explains an exit without an error", () => {
     assert.equal(describeFailure("", "exit code 137 (OOMKilled)"), "exit code 137 (OOMKilled)");
   });
 });

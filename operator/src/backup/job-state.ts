@@ -1,7 +1,6 @@
 /**
  * The state of a job, which is a run of `rheactl` for a backup or restore in a pod or a local process, and its
- * translation into status messages. The job may be of an older version than the operator, so its output is parsed
- * leniently, and an unknown command or flag is reported as a need to upgrade.
+ * translation into status messages.
  */
 import { isErrorCode, type ErrorCode, type ErrorDetails } from "@rhea/common";
 import type { RheaBackupStatus } from "../api/index.js";
@@ -26,8 +25,6 @@ export type JobState =
   | { readonly kind: "succeeded"; readonly result: JobResult | undefined };
 
 const MAX_MESSAGE_LENGTH = 600;
-const NO_BOOTSTRAP =
-  "this version of Rhea has no restoreFrom.ifExists: upgrade the cluster with spec.version or spec.image";
 
 /** Reads what `rheactl --result-file` wrote; undefined for anything else. */
 export function parseResult(text: string): JobResult | undefined {
@@ -54,20 +51,13 @@ export function describeFailure(output: string, exit: string): string {
   const lines = output.trim().split("\n");
   const start = lines.findLastIndex((line) => /^error\b/.test(line));
   const cause = start < 0 ? [exit, lines.at(-1)].filter(Boolean).join(": ") : lines.slice(start).join(" ");
-  if (cause.includes("unknown option '--bootstrap")) return NO_BOOTSTRAP;
-  if (/unknown option '--(standby|failover-from-epoch)/.test(cause))
-    return "this version of Rhea has no spec.standby: upgrade the cluster with spec.version or spec.image";
-  if (/unknown option '--drill/.test(cause))
-    return "this version of Rhea has no drills: upgrade the cluster with spec.version or spec.image";
-  if (/unknown command/.test(cause))
-    return "this version of Rhea has no backups: upgrade the cluster with spec.version or spec.image";
   return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);
 }
 
 const failureOf = (state: JobState): string | undefined =>
   state.kind === "running" ? state.lastFailure : "why" in state ? state.why : undefined;
 
-/** The code of the job's last error, which every release prints as `error CODE: message`. */
+/** The code of the job's last error, which `rheactl` prints as `error CODE: message`. */
 export function errorCodeOf(state: JobState): ErrorCode | undefined {
   const code = failureOf(state)?.split(":", 1)[0] ?? "";
   return isErrorCode(code) ? code : undefined;
@@ -86,15 +76,8 @@ export function causeOf(state: JobState): FailureCause {
   try {
     return { ...(JSON.parse(report.split("\n", 1).join()) as FailureCause) };
   } catch {
-    // Images up to 0.2.0 write no such line, so the report is the end of their log.
-    const lastPointTime = /it last existed at ([-\d]+T[\d:.]+Z)/.exec(report)?.[1];
-    return lastPointTime === undefined ? { hasNoBackups: report.endsWith("has no backups") } : { lastPointTime };
+    return {}; // it ended without a result file, so the report is the end of its log
   }
-}
-
-/** Whether the job failed because its image cannot look for a former cluster's backups. */
-export function lacksBootstrap(state: JobState): boolean {
-  return failureOf(state) === NO_BOOTSTRAP;
 }
 
 /** The status of a RheaBackup. */

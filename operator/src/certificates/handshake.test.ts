@@ -187,7 +187,7 @@ describe("mutual TLS", function () {
     for (const method of [Echo, Talk]) {
       assert.equal(await ask(method, "rhea://7/client/app"), "hello");
       assert.equal(await ask(method, "rhea://7/pd/demo-pd-1"), "hello", "the same role");
-      assert.equal(await ask(method, "https://example.org/app"), "hello", "it names no role: of an earlier version");
+      assert.equal(await ask(method, "https://example.org/app"), "hello", "it names no role");
       await assert.rejects(ask(method, "rhea://7/store/a"), said(/rhea:\/\/7\/store\/a may not.* role client or pd/));
       await assert.rejects(ask(method, "rhea://8/client/app"), said(/this is cluster 7/));
     }

@@ -172,7 +172,7 @@ export interface PdStore {
   readonly isLowOnSpace?: true;
   /** What makes it slower than the other stores, such as "slow disk". */
   readonly slowness?: string;
-  /** Absent if the store has not reported yet, or it or PD runs an earlier version. */
+  /** Absent if the store has not reported yet. */
   readonly pressure?: PdPressure;
   /** Remaining time of its leader eviction lease; 0 if there is none. */
   readonly evictLeadersMsLeft: number;
@@ -194,7 +194,7 @@ export interface PdMember {
   readonly isVoter: boolean;
   /** The leader has had a message from it in the last few seconds. */
   readonly isHealthy: boolean;
-  /** Time since the current leader's last message from it. Absent if PD runs an earlier version. */
+  /** Time since the current leader's last message from it. Absent if a follower has answered. */
   readonly silentMs?: number;
 }
 

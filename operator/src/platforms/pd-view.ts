@@ -4,7 +4,7 @@
  * The view comes from several calls, so it is not a snapshot: its stores and regions may disagree. If any call fails,
  * the whole poll does. A region without a health entry counts as having no quorum and no recent report, so that the
  * planner leaves it alone. Tombstones must be included: the planner deletes a registered store's data only when it sees
- * one. Settings that an older PD lacks must stay absent, or the planner would send them in every reconcile.
+ * one. A setting that PD lacks must stay absent, or the planner would send it in every reconcile.
  */
 import type { Admin } from "@rhea/client";
 import {

@@ -11,10 +11,8 @@ export interface PdPodInput extends PodInput {
   readonly hasServed: boolean;
   /** This member has served, so on an empty volume it must exit instead of reinitializing. */
   readonly isInitialised: boolean;
-  /** A new cluster starts closed to clients, if its image can do that. */
+  /** A new cluster starts closed to clients. */
   readonly awaitsRestore?: boolean;
-  /** Its data comes from backups, so an image that cannot start closed must not start a new cluster at all. */
-  readonly requiresRestore?: boolean;
   /** Names of the other members. */
   readonly others: readonly string[];
 }
@@ -31,10 +29,7 @@ export function buildPdPod(input: PdPodInput): Pod {
   const join = [...others.map((other) => memberAddress(cluster, "pd", other)), serviceAddress(cluster, "pd")];
   const { configMap, paths = [] } = desired.plugins;
   const plugins = configMap === undefined ? paths : [...paths, PLUGINS_DIRECTORY];
-  // An older image ignores RHEA_AWAIT_RESTORE, but refuses this flag. Passing the flag only to a new cluster keeps it
-  // from starting empty, while an existing cluster keeps running.
-  const awaitRestore = input.requiresRestore === true && !hasServed ? true : undefined;
-  const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins, awaitRestore };
+  const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins };
   // What an empty volume means. `existing`: the disk is lost, so exit. `lost`: bootstrap a PD that must be rebuilt from
   // the stores. `new`: bootstrap or join as usual.
   const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";

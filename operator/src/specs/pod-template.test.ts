@@ -196,7 +196,7 @@ describe("user IDs of pods", () => {
 describe("environment of pods", () => {
   const heapOf = ({ env }: ReturnType<typeof podOf>) => /old-space-size=(\d+)/.exec(env["NODE_OPTIONS"] ?? "")?.[1];
 
-  it("asks for both IP families in a way that older images ignore", () => {
+  it("asks for both IP families", () => {
     for (const component of ["store", "pd"] as const) assert.equal(podOf({}, component).env["RHEA_DUAL_STACK"], "true");
   });
 

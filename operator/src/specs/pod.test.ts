@@ -271,7 +271,7 @@ describe("the bounds of the changelog", () => {
       (flag) => flag.startsWith("--changelog"),
     );
 
-  it("reach a store only where they differ from its own, as an older image would refuse them", () => {
+  it("reach a store only where they differ from its own", () => {
     assert.deepEqual(flagsFor({ keepSeconds: 3_600 }), []);
     assert.deepEqual(flagsFor({ keepSeconds: 60, maxBytes: 2 ** 21 }), [
       "--changelog.keep-ms=60000",

@@ -214,8 +214,7 @@ function containerOf(options: PodOptions, { resources }: DesiredPod): Container 
         ? []
         : [fromField("RHEA_INITIAL_STATE", `metadata.annotations['${INITIAL_STATE_ANNOTATION}']`)]),
       ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
-      // These are variables, because an earlier version would refuse unknown flags. Passing [::] as the address would
-      // make that version fail on a kernel without IPv6.
+      // Passing [::] as the address would fail on a kernel without IPv6.
       { name: "RHEA_DUAL_STACK", value: "true" },
       ...(options.awaitsRestore === true ? [{ name: "RHEA_AWAIT_RESTORE", value: "true" }] : []),
       ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),

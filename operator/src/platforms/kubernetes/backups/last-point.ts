@@ -45,8 +45,6 @@ export function trackLastPoint(
   const wait = (reconcilerState.suspension ??= { sinceMs: times.nowMs });
   if (wait.outcome !== undefined) return wait.outcome;
   const rounds = report?.completedRounds;
-  // An older agent counts no rounds.
-  if (report !== undefined && rounds === undefined) return report.error === undefined ? undefined : "missing";
   if (rounds !== undefined) {
     // A restarted agent counts from 0, so the baseline is the lowest count seen.
     wait.rounds = Math.min(wait.rounds ?? rounds, rounds);

@@ -133,7 +133,7 @@ describe("a cluster that outlives its volumes", () => {
       assert.ok(
         api
           .get(RESOURCES.pods, `demo-pd-${loss}`)
-          ?.spec?.containers[0]?.args?.some((arg) => arg.startsWith("--await-restore")),
+          ?.spec?.containers[0]?.env?.some(({ name }) => name === "RHEA_AWAIT_RESTORE"),
       );
     }
   });

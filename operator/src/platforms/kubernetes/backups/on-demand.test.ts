@@ -20,14 +20,16 @@ function setUp() {
   const reasons: string[] = [];
   const events = { record: ({ reason }: { reason: string }) => void reasons.push(reason) };
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
+  const statusOf = () => api.get(BACKUPS, "one")?.status;
   const reconcile = async (cached = api.get(BACKUPS, "one")) => {
     await reconcileBackup(
       { kube, clock, events, caches: api.caches, isLeader: () => true, settings: { defaultImage: "rhea:1" } },
       cached,
     );
-    return api.get(BACKUPS, "one")?.status;
+    const { conditions: _conditions, observedGeneration: _generation, ...progress } = statusOf() ?? {};
+    return progress;
   };
-  return { api, reconcile, reasons };
+  return { api, reconcile, reasons, statusOf };
 }
 
 describe("a RheaBackup", () => {
@@ -45,7 +47,7 @@ describe("a RheaBackup", () => {
   it("waits on a standby", async () => {
     const { api, reconcile, reasons } = setUp();
     api.edit(CLUSTERS, "demo", { status: { conditions: [{ type: "Primary", status: "False" }] } });
-    assert.deepEqual([(await reconcile())?.phase, reasons, api.writes], ["Pending", ["Standby"], []]);
+    assert.deepEqual([(await reconcile()).phase, reasons, api.writes], ["Pending", ["Standby"], []]);
   });
 
   it("fails with its pod's error", async () => {
@@ -71,9 +73,10 @@ describe("a RheaBackup", () => {
   });
 
   it("has kstatus conditions and events, and gets the conditions if it ended under an earlier operator", async () => {
-    const { api, reconcile, reasons } = setUp();
+    const { api, reconcile, reasons, statusOf } = setUp();
     const holding = async () => {
-      const { observedGeneration, conditions = [] } = (await reconcile()) ?? {};
+      await reconcile();
+      const { observedGeneration, conditions = [] } = statusOf() ?? {};
       return [observedGeneration, ...conditions.filter(({ status }) => status === "True").map(({ type }) => type)];
     };
     api.put(BACKUPS, { ...NEW, status: { phase: "Pending", observedGeneration: -1 } });

@@ -10,7 +10,7 @@ import { followsBackups, gateOf, onDemandJob, onDemandStatus, type JobState } fr
 import { RESOURCES, keyOf, type KubeObject, type Pod, type Resource } from "../../../kube/index.js";
 import { gatherObjects } from "../observe/cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
-import { healthStatusIfSupported, type Health } from "../status/kstatus.js";
+import { healthStatus, type Health } from "../status/kstatus.js";
 import { formatTime } from "../times.js";
 import { Writer } from "../execute/writer.js";
 import { jobPodName, jobStateOf, ensureJobPod } from "./job-pod.js";
@@ -73,7 +73,7 @@ async function writeStatus(
   progress: RheaBackupStatus,
 ): Promise<void> {
   const health = healthOf(progress);
-  const status = { ...progress, ...healthStatusIfSupported(object, health, formatTime(clock.wallMs())) };
+  const status = { ...progress, ...healthStatus(object, health, formatTime(clock.wallMs())) };
   if (isDeepStrictEqual(status, object.status)) return;
   await writer.applyStatus(BACKUPS, { metadata: keyOf(object), status });
   if (isDeepStrictEqual(health, healthOf(object.status))) return;

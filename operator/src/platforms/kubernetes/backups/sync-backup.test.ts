@@ -319,7 +319,11 @@ describe("a new cluster with spec.backup", () => {
     const fixture = setUp({ backup, restoreFrom: {} }, "closed");
     const { api, environment, reconcile } = fixture;
     await reconcile();
-    api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(1, "error NOT_FOUND: s3://b/demo has no backups"));
+    api.edit(
+      RESOURCES.pods,
+      "demo-restore",
+      jobPodStatus(1, '{"hasNoBackups":true}\nerror NOT_FOUND: s3://b/demo has no backups'),
+    );
     assert.match(await reconcile(), /set restoreFrom.ifExists: true/);
     api.edit(CLUSTERS, "demo", { spec: { restoreFrom: { ifExists: true } } });
     await reconcile();
@@ -328,23 +332,6 @@ describe("a new cluster with spec.backup", () => {
     Object.assign(environment, { restoreGate: undefined, restoredFrom: "none" }); // as released PDs store it
     await reconcile();
     assert.match(await reconcile(), /Ready=True[^]*Restored=True StartedEmpty/);
-  });
-
-  it("opens on an image that cannot check, unless it is to restore", async () => {
-    for (const [more, expected] of [
-      [{}, /Ready=True/],
-      [{ restoreFrom: { ifExists: true } }, /RestoreFailed: .*upgrade/],
-    ] as const) {
-      const { api, reconcile } = setUp({ backup, ...more }, "closed");
-      await reconcile();
-      api.edit(
-        RESOURCES.pods,
-        "demo-restore",
-        jobPodStatus(2, "error INVALID_ARGUMENT: unknown option '--bootstrap=x'"),
-      );
-      await reconcile();
-      assert.match(await reconcile(), expected);
-    }
   });
 });
 
@@ -413,9 +400,9 @@ describe("spec.standby", () => {
     const { api, environment, reconcile, registry } = await following();
     environment.nowMs = 600_000;
     assert.match(await reconcile(), /Ready=False Lagging/);
-    api.edit(RESOURCES.pods, "demo-backup", jobPodStatus(2, "error: unknown option '--standby'"));
+    api.edit(RESOURCES.pods, "demo-backup", jobPodStatus(1, "error NOT_FOUND: no such bucket"));
     environment.nowMs = 700_000;
-    assert.match(await reconcile(), /Stalled=True AgentFailed: .*no spec.standby: upgrade/);
+    assert.match(await reconcile(), /Stalled=True AgentFailed: .*no such bucket/);
     assert.equal(api.objects().object.status?.standby?.lagSeconds, 700);
     const metrics = await registry.metrics();
     assert.match(metrics, new RegExp(`^rhea_cluster_standby_applied.* ${Date.parse(TIME) / 1000}$`, "m"));

@@ -14,7 +14,6 @@ import {
   followsBackups,
   gateOf,
   isRoleSettled,
-  lacksBootstrap,
   parseAgentReport,
   restoredCondition,
   standbyHealth,
@@ -27,7 +26,6 @@ import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
 import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import { recordRoleEvent } from "../status/events.js";
-import { pdAdmin } from "../observe/pd-connection.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { isRheaReady } from "../observe/readiness.js";
@@ -105,10 +103,8 @@ async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobSt
   if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running"))
     await removePod(context, pod);
   // Which job is due depends on PD's view.
-  else if (gate === "closed" && view !== undefined && (pod !== undefined || canStartRestore(context))) {
-    const current = await ensureJobPod(context, name, job);
-    return object.spec.restoreFrom === undefined && lacksBootstrap(current) ? openUnchecked(context) : current;
-  }
+  else if (gate === "closed" && view !== undefined && (pod !== undefined || canStartRestore(context)))
+    return ensureJobPod(context, name, job);
   return state;
 }
 
@@ -116,20 +112,6 @@ async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobSt
 function canStartRestore({ objects, plan }: ReconcileContext): boolean {
   const isAvailable = plan.status.conditions.some(({ type, status }) => type === "Available" && status === "True");
   return isReady(plan.status) || (objects.object.spec.restoreFrom === undefined && isAvailable);
-}
-
-/**
- * Opens a new cluster whose image is too old to check the destination for a former cluster's backups. The cluster
- * starts empty, as it did under the operator of that version. PD refuses the call if a restore has begun.
- */
-async function openUnchecked({ deps, objects, reconcilerState }: ReconcileContext): Promise<JobState> {
-  try {
-    await pdAdmin(deps, objects, reconcilerState).endRestore("");
-  } catch (error) {
-    return { kind: "failed", why: RheaError.from(error).message };
-  }
-  deps.logger.log("warn", "the image is too old to check for a former cluster's backups", { cluster: objects.key });
-  return { kind: "starting" };
 }
 
 async function syncAgent(context: ReconcileContext, name: string, gate: Gate): Promise<JobState> {

@@ -4,7 +4,7 @@
  */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { startsClosed, startsFromBackups } from "../../../backup/index.js";
+import { startsClosed } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import type { Action, MemberRecord, Observed } from "../../../plan/index.js";
 import {
@@ -104,12 +104,12 @@ async function start(
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);
   const { spec } = objects.object;
-  const restore = { awaitsRestore: startsClosed(spec), requiresRestore: startsFromBackups(spec) };
+  const awaitsRestore = startsClosed(spec);
   const hasServed = [...pds, ...stores].some(({ initialised }) => initialised);
   const built =
     component === "store"
       ? buildStorePod({ ...common, hasLogVolume: hasLogVolume(objects, name) })
-      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others, ...restore });
+      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others, awaitsRestore });
   await writer.create(RESOURCES.pods, withPlacement(built, identity, placement, component));
 }
 

@@ -17,7 +17,6 @@ dzJWoIyP7XbRK9qHzAIgJ09p2TM+cBUHvKZpt8jG27ZDuMO67i9kJjll3qX80lI=
 -----END CERTIFICATE-----
 `;
 
-/** Only a cluster at feature level 8 reports a weight. */
 async function start(weight?: number): Promise<KeyspaceFixture> {
   const fixture = new KeyspaceFixture();
   fixture.info = infoOf({ id: 5, settings: { weight } });

@@ -144,7 +144,6 @@ describe("restoreFrom of a RheaKeyspace", () => {
       ["error NOT_FOUND: s3://private has only a", /no backup has this keyspace/],
       ["error UNAVAILABLE: the proxy for s3://private answered NOT_FOUND", /the restore has failed/],
       ['{"lastPointTime":"2026-05-01T12:00:00.000Z"}\nerror NOT_FOUND: private', setTime],
-      ["error NOT_FOUND: it last existed at 2026-05-01T12:00:00.000Z; private, as 0.2.0 says it", setTime],
     ] as const) {
       f.api.edit(RESOURCES.pods, POD, jobPodStatus(1, report));
       assert.equal(await f.reconcile("t", "tenant"), "RestoreFailed");

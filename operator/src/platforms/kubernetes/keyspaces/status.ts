@@ -37,7 +37,6 @@ export function keyspaceStatus(
     observedGeneration: object.metadata?.generation,
     conditions: conditionsOf(observed, condition),
     id,
-    // An older CRD would reject this field, but has no clusterNamespace either.
     keyspaceName: isCrossNamespace(object) ? keyspaceNameOf(object) : undefined,
     ...(id === undefined && condition.reason !== "Standby"
       ? {}

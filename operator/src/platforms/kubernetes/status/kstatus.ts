@@ -35,10 +35,3 @@ export function healthStatus(
   }));
   return { observedGeneration, conditions: withTimes(conditions, status?.conditions ?? [], now) };
 }
-
-/**
- * Empty under an older CRD, which would reject the fields. A CRD that has them gives `observedGeneration` a default.
- */
-export function healthStatusIfSupported(object: WithStatus | undefined, health: Health, now: string): HealthStatus {
-  return object?.status?.observedGeneration === undefined ? {} : healthStatus(object, health, now);
-}

@@ -157,12 +157,11 @@ describe("the conditions of a RheaStore", () => {
     ["Draining", "Reconciling"],
     ["Dead", "Stalled"],
   ] as const) {
-    it(`${state} is ${type}, if the CRD has conditions`, () => {
+    it(`${state} is ${type}`, () => {
       const store = { name: "demo-store-0", state, ready: state === "Up" };
-      const status = storeStatus(store, observed, { ...object, status: { observedGeneration: -1 } }, times);
+      const status = storeStatus(store, observed, object, times);
       const holding = status.conditions?.filter((each) => each.status === "True").map((each) => each.type);
       assert.deepEqual([status.observedGeneration, holding], [2, [type]]);
-      assert.equal(storeStatus(store, observed, object, times).conditions, undefined);
     });
   }
 });

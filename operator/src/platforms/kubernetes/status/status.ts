@@ -20,7 +20,7 @@ import { withTimes } from "../../conditions.js";
 import type { CertificatesState } from "../certificates/certificates.js";
 import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { RheaStoreObject } from "../deps.js";
-import { healthStatusIfSupported, type Health } from "./kstatus.js";
+import { healthStatus, type Health } from "./kstatus.js";
 import { formatTime, type Times } from "../times.js";
 import { withoutNumbers } from "../without-numbers.js";
 import { minVolumeSizes } from "../execute/claim-size.js";
@@ -108,7 +108,7 @@ export function storeStatus(
     ...rest,
     ...defined({ storeId: id, node: record?.host?.name }),
     initialised: record?.initialised === true,
-    ...healthStatusIfSupported(object, storeHealth(store), formatTime(times.wallMs)),
+    ...(object && healthStatus(object, storeHealth(store), formatTime(times.wallMs))),
   };
 }
 

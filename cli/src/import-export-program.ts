@@ -39,7 +39,7 @@ export function addImportExportCommands(program: Command, run: Runner): void {
     .option("--start <key>", "from here (inclusive)")
     .option("--end <key>", "up to here (exclusive)")
     .option("--base64", "write all keys and values in base64; default: only those that are not UTF-8")
-    .option("--no-sequences", "leave sequences out, for stores that are too old to list them")
+    .option("--no-sequences", "leave sequences out")
     .option("--no-consistent", "read each page as it is then, instead of all keys at one instant")
     .addHelpText("after", EXPORT_HELP)
     .action(run(lazy(async () => (await import("./import-export/export.js")).exportLines)));

@@ -64,7 +64,7 @@ describe("the chart (needs helm)", function () {
     });
   });
 
-  it("passes the cluster domain only if it is set, because older images lack the flag", () => {
+  it("passes the cluster domain only if it is set", () => {
     assert.doesNotMatch(podOf(render({})).containers[0].args.join(), /cluster-domain/);
     assert.ok(podOf(render({ clusterDomain: "corp.test" })).containers[0].args.includes("--cluster-domain=corp.test"));
     assert.throws(() => render({ clusterDomain: "corp test" }), /clusterDomain/);

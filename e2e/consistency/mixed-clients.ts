@@ -45,7 +45,7 @@ async function scanRows(client: RheaClient): Promise<Map<string, string>> {
   return new Map((await client.scan(RANGE)).map(({ key, value }) => [String(key), String(value)]));
 }
 
-/** The stores must have TRANSACTION_PROCEDURE, and feature level 8 or higher. */
+/** The stores must have TRANSACTION_PROCEDURE. */
 export async function startMixedClients(previous: RheaClient, current: RheaClient): Promise<MixedClients> {
   const random = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1));
   const workload = new TransactionWorkload({ prefixes: PREFIXES, clock: nodeClock, choose: random.int });

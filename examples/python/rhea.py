@@ -181,7 +181,7 @@ class Client:
     def scan(self, start, end, page_rows=256):
         """Yields (key, value) of [start, end). An empty end is the end of the keyspace."""
         while start is not None and (not end or start < end):
-            region, page = self._read(kv.READ_SCAN, start, end_key=end, limit=page_rows, short_pages=True)
+            region, page = self._read(kv.READ_SCAN, start, end_key=end, limit=page_rows)
             yield from ((entry.key, entry.value) for entry in page.entries)
             if page.more:
                 start = _key_after(page.last_key if page.HasField("last_key") else page.entries[-1].key)

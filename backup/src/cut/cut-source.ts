@@ -137,9 +137,7 @@ async function attempt(
   }
   const storeBoots = reports.map(({ boot }) => boot).sort();
   const toleranceMs = CLOCK_TOLERANCE_MS + clock.monotonicMs() - beganMs;
-  const storeTimesMs = reports
-    .filter(({ wallMs }) => wallMs > 0)
-    .map(({ wallMs }) => (Math.abs(wallMs - timeMs) <= toleranceMs ? timeMs : wallMs));
+  const storeTimesMs = reports.map(({ wallMs }) => (Math.abs(wallMs - timeMs) <= toleranceMs ? timeMs : wallMs));
   const skips = reports.flatMap((report) => report.skipped ?? []);
   const highest = (end: "from" | "to"): number => Math.max(0, ...skips.map((each) => each[end]));
   const past = { restoredFrom, bootstrappedAtMs, skipped: { from: highest("from"), to: highest("to") } };

@@ -43,7 +43,7 @@ export interface Cut {
   readonly skipped?: { readonly from: number; readonly to: number } | undefined;
   /** The instant of the cut in Unix time, by the caller's clock. */
   readonly timeMs: number;
-  /** The same instant by each store's clock, or `timeMs` where that agrees. Stores before 0.3.0 do not tell. */
+  /** The same instant by each store's clock, or `timeMs` where that agrees. */
   readonly storeTimesMs?: readonly number[];
   /**
    * Identifies each store process that took part. Revisions of two cuts are comparable only if they share a process,

@@ -126,7 +126,7 @@ export class Follower {
     }
   }
 
-  /** For a first primary that has not noticed the standby, as one of release 0.2.0 never does. It lists many points. */
+  /** For a first primary that has not noticed the standby yet. It lists many points. */
   async #search(): Promise<ArchiveHead | undefined> {
     const { repository, env } = this.#options;
     const { record } = this.#site;

@@ -31,7 +31,7 @@ const CALL_TIMEOUT_MS = 15_000;
 /** Backups must not depend on the first region, which has the record. */
 const RECORD_WAIT_MS = 3_000;
 const UNNOTICED =
-  "the primary has not noticed this standby yet, so it cannot hand over. If this lasts over a minute, check that its backup agent runs and has version 0.3.0 or later";
+  "the primary has not noticed this standby yet, so it cannot hand over. If this lasts over a minute, check that its backup agent runs";
 const REPLACED =
   "a backup agent that started later has asked for another role or location, so this one neither follows nor changes roles: stop one of the two, and restart the other";
 const OTHER_USERS = "the primary has other users or grants than this standby, which keeps its own when it is promoted";

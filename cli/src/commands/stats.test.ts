@@ -42,7 +42,6 @@ describe("--stats", () => {
   it("shows no traffic of a store that is away, and nothing of one that has not reported", () => {
     assert.match(storeLine({ connected: false }), /WRITES\/S=0, .*READS\/S=0,/);
     assert.match(storeLine({ stats: null }), /^ID=1, NAME=one, UP=-, .*BUSY=-$/);
-    assert.match(storeLine({ stats: { ...stats, busyReasons: [] } }), /BUSY=yes$/);
   });
 
   it("adds the reads of a region's followers to its leader's, and names replicas by their stores", () => {

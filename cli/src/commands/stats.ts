@@ -37,9 +37,8 @@ export function storeStatsRow(info: StoreInfo): (string | number)[] {
   ];
 }
 
-/** A store of an earlier version gives no reason. */
 function busyText({ isBusy, busyReasons }: StoreStats): string {
-  return isBusy ? busyReasons.join(", ").replaceAll("_", " ") || "yes" : "no";
+  return isBusy ? busyReasons.join(", ").replaceAll("_", " ") : "no";
 }
 
 /** The fields that `--stats` adds to a store's JSON. */

@@ -232,7 +232,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /**
    * Has the replicas of a region compared with each other, at the same log index, and those that differ replaced. Reads
    * all of the region on every store, in the background: `timeoutMs` default 900,000. Rejects with NOT_FOUND,
-   * OPERATION_REFUSED (a store is too old), LEADER_NOT_AVAILABLE.
+   * OPERATION_REFUSED, LEADER_NOT_AVAILABLE.
    */
   compareRegion(regionId: number, options?: Pick<CallOptions, "timeoutMs" | "signal">): Promise<RegionComparison>;
   close(): void;

@@ -43,7 +43,7 @@ export interface GuestAdmin {
   guests(options?: CallOptions): Promise<GuestCluster[]>;
   /**
    * Admits a cluster, or replaces the name and CAs of one that is already admitted. Rejects with OPERATION_REFUSED
-   * where a member of PD is too old, PD has 100 guests, or the id was removed.
+   * where PD has 100 guests or the id was removed.
    */
   addGuest(guest: GuestRequest, options?: CallOptions): Promise<void>;
   /**

@@ -185,7 +185,7 @@ export class WatcherRegistry {
 
   #onCreated({ watchId, canceled, isBookmark }: Head, revision: number): void {
     const entry = this.#sent.shift();
-    // The replica has refused a watcher that the client has, or is too old to resume one.
+    // The replica has refused a watcher that the client has.
     if (entry?.kind !== "create" || isBookmark !== (entry.next !== undefined)) throw ERRORS.replicaGone;
     if (!isBookmark) this.#reservations.requests.release(weightOf(entry));
     if (!isBookmark && !canceled) {

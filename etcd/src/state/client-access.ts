@@ -6,7 +6,7 @@ import { X509Certificate } from "node:crypto";
 import type { KeyspaceCaller, KeyspaceRecord } from "@rhea/proto";
 import { ROOT } from "./auth-store.js";
 
-/** The `authority` of a TLS client without a certificate. It is no CA's digest, so older stores refuse it. */
+/** The `authority` of a TLS client without a certificate. It is no CA's digest. */
 export const NO_CERTIFICATE = "none";
 
 export type AccessPolicy = Pick<KeyspaceRecord, "settings" | "isAuthEnabled">;

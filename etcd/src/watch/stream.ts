@@ -93,10 +93,7 @@ export class WatchStream implements CallListener, Listener {
   #progressRequests: { readonly first: number; readonly last: number } | undefined;
   #isPeriodicProgressDue = false;
   #periodBeganMs: number;
-  /**
-   * The last bookmark's revision, and the bytes queued at that time. Undefined if the forwarding store is too old for
-   * bookmarks.
-   */
+  /** The last bookmark's revision, and the bytes queued at that time. Undefined until a resumable watcher exists. */
   #bookmark: { readonly revision: number; readonly queuedBytes: number } | undefined;
   #isTakenOver = false;
 

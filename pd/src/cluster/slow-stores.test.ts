@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { StoreStats, toBytes, type StoreLatency, type StoreStatsInit } from "@rhea/proto";
 import { nextSlowStates, reportedSlowCause, type SlowState } from "./slow-stores.js";
 
-/** `isOlder`: it runs a version without probes. */
-type Report = Partial<StoreLatency> & { readonly stats?: StoreStatsInit; readonly isOlder?: true };
+/** `isUnprobed`: it has not reported its latency yet. */
+type Report = Partial<StoreLatency> & { readonly stats?: StoreStatsInit; readonly isUnprobed?: true };
 
-function store({ stats, isOlder, ...measured }: Report, storeId = 0) {
+function store({ stats, isUnprobed, ...measured }: Report, storeId = 0) {
   const latency = { syncMs: 1, loopLagMs: 0, roundTripMs: 1, cpuPercent: 5, pauseMs: 0, ...measured };
   return {
     storeId,
     isConnected: true,
     slowCause: "",
-    probes: isOlder ? undefined : { latency, atMs: 0 },
+    probes: isUnprobed ? undefined : { latency, atMs: 0 },
     stats: StoreStats.decode(toBytes(StoreStats, { intervalEnd: 1_000, ...stats })),
   };
 }
@@ -42,12 +42,12 @@ describe("the decision on slow stores", () => {
     ["spares a disk that writes far more", [{ ...SLOW, stats: { bytesWritten: 50 << 20 } }, {}, {}], ",,"],
     ["spares a store that loads snapshots", [{ ...SLOW, stats: { applyingSnapCount: 1 } }, {}, {}], ",,"],
     ["marks a disk that hangs in a snapshot", [{ syncMs: 9_000, stats: { applyingSnapCount: 1 } }, {}, {}], "disk,,"],
-    ["does not take older stores for fast ones", [SLOW, { isOlder: true }, { isOlder: true }], ",,"],
+    ["does not take unprobed stores for fast ones", [SLOW, { isUnprobed: true }, { isUnprobed: true }], ",,"],
     ["does not take unanswered pings for fast ones", [60, 60, 0, 0, 0].map((roundTripMs) => ({ roundTripMs })), ",,,,"],
     ["marks recurring pauses, however busy the process is", [PAUSING, {}, {}], "cpu,,"],
     ["marks two pausing stores of three", [PAUSING, PAUSING, {}], "cpu,cpu,"],
     ["spares pausing stores if too few others could lead", [PAUSING, PAUSING, PAUSING, {}], ",,,"],
-    ["compares the upgraded stores", [SLOW, {}, { isOlder: true }], "disk,,"],
+    ["compares the probed stores", [SLOW, {}, { isUnprobed: true }], "disk,,"],
   ];
   for (const [name, reports, marks] of cases) it(name, () => assert.equal(detector()(10, ...reports), marks));
 
@@ -89,10 +89,10 @@ describe("the decision on slow stores", () => {
     assert.equal(run(10, {}, {}, SLOW), ",,disk");
   });
 
-  it("shows a stalled disk without a mark, also on an older store", () => {
+  it("shows a stalled disk without a mark, also on an unprobed store", () => {
     assert.equal(reportedSlowCause(store({ syncMs: 4_000 }), 0), "disk_stalled");
     assert.equal(
-      reportedSlowCause(store({ isOlder: true, stats: { busyReasons: ["disk_stalled"] } }), 0),
+      reportedSlowCause(store({ isUnprobed: true, stats: { busyReasons: ["disk_stalled"] } }), 0),
       "disk_stalled",
     );
   });

@@ -49,14 +49,13 @@ describe("MemberRegistry", () => {
   });
 
   for (const [what, word, expected] of [
-    ["keeps raft's address over a word of the same start without it", told(2, "x:1", { featureLevel: 3 }), "x:1001"],
-    ["keeps raft's address over a word of a later start without it", told(3, "x:1", { featureLevel: 3 }), "x:1001"],
-    ["takes raft's new address", told(3, "x:1", { featureLevel: 3, raftAddress: "x:7" }), "x:7"],
-    ["drops raft's address of a member that moved", told(3, "y:1", { featureLevel: 3 }), "y:1"],
-    ["drops raft's address of a member that went back to one port", told(3, "x:1", { featureLevel: 2 }), "x:1"],
+    ["keeps raft's address over a word of the same start without it", told(2, "x:1"), "x:1001"],
+    ["keeps raft's address over a word of a later start without it", told(3, "x:1"), "x:1001"],
+    ["takes raft's new address", told(3, "x:1", { raftAddress: "x:7" }), "x:7"],
+    ["drops raft's address of a member that moved", told(3, "y:1"), "y:1"],
   ] as const) {
     it(`${what}, in whichever order it hears`, () => {
-      const record = told(2, "x:1", { featureLevel: 3, raftAddress: "x:1001" });
+      const record = told(2, "x:1", { raftAddress: "x:1001" });
       for (const words of [
         [record, word],
         [word, record],

@@ -112,14 +112,10 @@ function merge(known: MemberView | undefined, incoming: MemberView): MemberView 
 }
 
 /**
- * Whether `entry` merely omits the raft address that `other` has: older versions forward entries without it, and a
- * member does not know its own until it listens. False if the member has moved, or was downgraded to a version with one
- * port.
+ * Whether `entry` merely omits the raft address that `other` has: a member does not know its own until it
+ * listens. False if the member has moved.
  */
 function omitsRaft(entry: MemberView, other: MemberView): boolean {
   if ((entry.raftAddress ?? "") !== "" || (other.raftAddress ?? "") === "") return false;
-  return (
-    entry.incarnation === other.incarnation ||
-    (entry.address === other.address && entry.featureLevel >= other.featureLevel)
-  );
+  return entry.incarnation === other.incarnation || entry.address === other.address;
 }

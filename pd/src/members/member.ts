@@ -15,7 +15,7 @@ export interface MemberIdentity {
   readonly name: string;
   /** Empty while it is not known yet. */
   readonly address: string;
-  /** Empty or absent while unknown, and for an earlier version, which serves raft at `address`. */
+  /** Empty or absent while it is not known yet. */
   readonly raftAddress?: string | undefined;
   /** The start count of the process that announced the address, version and level. */
   readonly incarnation: number;

@@ -68,7 +68,7 @@ export function unknownPeerRisk(
 /**
  * Why a store without any listed peer may still be needed for a vote; empty if it is not. A removed peer keeps its vote
  * until a quorum has the removal on disk (docs/internals/data-safety.md). Only its store knows when that has happened,
- * so a live store must report zero peers after the last removal. Earlier versions neither keep nor report such peers.
+ * so a live store must report zero peers after the last removal.
  * `isForced`: a store without a connection is taken to be dead at once.
  */
 export function neededVoteRisk(
@@ -83,8 +83,7 @@ export function neededVoteRisk(
     const isGone = isForced || storeHealth(store, nowMs, settings) !== "up";
     return isGone ? "" : "it has only just lost its connection: a removed peer here may still be needed for its vote";
   }
-  if (stats?.peers === null) return "";
-  if (stats === undefined || departuresAtStats !== regions.peerRemovals(storeId)) {
+  if (!stats?.peers || departuresAtStats !== regions.peerRemovals(storeId)) {
     return "it has not reported its peers since one was removed";
   }
   const { count } = stats.peers;

@@ -123,17 +123,6 @@ describe("the lifecycle of a store", () => {
     }
   });
 
-  it("ends as ever where its version does not count its peers", async () => {
-    const { sim, stores } = await startCluster(4);
-    for (const store of stores) store.countsPeers = false;
-    await sim.time.advance(1000);
-    const store = stores.find(({ storeId }) => sim.peersOn(storeId) === 1 && sim.leadersOn(storeId) === 0)!;
-    store.keepsVotes = true;
-    await drainStore(sim.leading, storeRequest(store));
-    await sim.time.advance(10_000);
-    assert.equal(sim.lifecycleOf(store), "tombstone");
-  });
-
   it("does not end by what it said before its last peer left", async () => {
     const { sim, stores } = await startCluster(4);
     const { storeId } = stores.find((store) => sim.peersOn(store.storeId) === 0)!;

@@ -71,8 +71,6 @@ export interface VirtualStore {
   keepsData: boolean;
   /** Whether removed peers stay, as where a member still needs their vote. */
   keepsVotes: boolean;
-  /** Whether it says how many peers it holds: an earlier version does not. */
-  countsPeers: boolean;
   /** Bytes. Default: half of a terabyte is free. */
   disk?: () => { readonly capacity: number; readonly available: number };
   /** What else its statistics say. */
@@ -193,7 +191,6 @@ export class VirtualCluster {
       beats: 0,
       keepsData: false,
       keepsVotes: false,
-      countsPeers: true,
       stream: { send: () => undefined, close: () => undefined },
     };
     store.stream = this.#newStream(store);
@@ -380,7 +377,7 @@ export class VirtualCluster {
       regionCount: store.held.size,
       faults: store.faults,
       isEmpty: store.held.size === 0 && store.faults.length === 0 && !store.keepsData,
-      peers: store.countsPeers ? { count: [...store.held.values()].reduce((sum, { size }) => sum + size, 0) } : null,
+      peers: { count: [...store.held.values()].reduce((sum, { size }) => sum + size, 0) },
     };
     if (!isFullRound) {
       this.#send(store, { stats });

@@ -121,7 +121,7 @@ export class IndexBuilder {
       region.reportFault(error);
     }
     if (isCancelled()) return;
-    // Builds before feature level 10 could raise the hint above an expired row.
+    // A hint that an earlier release stored may be above an expired row.
     if (isFirst && earliest < (region.expiries.earliest ?? 0)) {
       region.expiries.note(earliest);
       overlay.markDirty(region);

@@ -50,7 +50,7 @@ export interface ChangeLogRecord {
   readonly start: LogPosition;
   readonly end: LogPosition;
   readonly bytes: number;
-  /** Oldest first. Older builds ignore and drop it, which only delays trimming. */
+  /** Oldest first. Stored data may lack it, which only delays trimming. */
   readonly ages?: readonly StepAge[] | undefined;
 }
 

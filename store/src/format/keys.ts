@@ -39,7 +39,7 @@ export const RESTORE_GATE_KEY = `${LOCAL}b`;
 export const SKIPPED_REVISIONS_KEY = `${LOCAL}q`;
 /** Present while the cluster has a standby, so that the store starts closed. */
 export const PRIMARY_CHECK_KEY = `${LOCAL}p`;
-/** Present until this store has compared its regions' replicas after the upgrade to feature level 10. */
+/** Present until this store has compared its regions' replicas after the upgrade from release 0.1.0. */
 export const UPGRADE_COMPARISONS_KEY = `${LOCAL}u`;
 /**
  * A constant part of session keys. The tables of a merged region differ in their record IDs instead

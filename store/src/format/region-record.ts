@@ -88,7 +88,7 @@ export interface Recording extends RecordingLease {
 const SIZE_STATES = ["exact", "changed", "guess"] as const;
 /** A size is that of a scan, with or without writes since, or is not from a scan. */
 export type SizeState = (typeof SIZE_STATES)[number];
-/** Follows a size state. Feature levels 6 to 9 stored an error bound in these two numbers, which is never negative. */
+/** Follows a size state. Earlier releases stored an error bound in these two numbers, which is never negative. */
 const SAMPLED = -1;
 
 /**

@@ -1,7 +1,7 @@
 /**
  * One client's session as stored, after a checksum header:
  * `floor | newest issuedAt | [oldest issuedAt | usedAt | lruRank | user] | (seq | length u32 | result)*`, all f64.
- * Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
+ * Version 1 lacks what is in brackets; it stays the form of sessions that only legacy entries have used.
  *
  * Replica comparisons hash these bytes, so all releases must encode a session identically. `sessions/` also stores its
  * watermarks and the parts of a merged region in this form, with other meanings for the fields.
@@ -17,9 +17,9 @@ export interface SessionRecord {
   oldestIssuedAt: number;
   /** Region time of its last command. */
   usedAt: number;
-  /** Orders the sessions of a table by their last command; 0: that was below feature level 3. */
+  /** Orders the sessions of a table by their last command; 0: that was in a legacy entry. */
   lruRank: number;
-  /** The owning user's id; 0 for an administrator, or below feature level 3. */
+  /** The owning user's id; 0 for an administrator, or after a legacy entry. */
   user: number;
   /**
    * Results by seq in order of application, all at or above `floor`; undefined where it is not kept. Latin-1: a small

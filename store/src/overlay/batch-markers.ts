@@ -24,7 +24,7 @@ interface Marker {
   readonly previous: readonly number[];
   /** Regions that began with the batch, each with the one that it split off from. */
   readonly splits?: readonly Split[];
-  /** Bytes of the batch; read by older builds. */
+  /** Bytes of the batch. */
   readonly bytes: number;
   /**
    * The oldest marker that must exist; earlier ones may have been deleted. Older builds omit it, and then all markers

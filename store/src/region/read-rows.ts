@@ -175,7 +175,7 @@ export async function scan(
     maxRows: read.limit === 0 ? limits.scanRows : Math.min(read.limit, limits.scanRows),
     maxBytes: limits.scanBytes,
     keysOnly: read.keysOnly,
-    withHidden: read.shortPages,
+    withHidden: true,
     withRevisions: read.withRevisions,
     snapshot: read.snapshot,
     expiryFilter,
@@ -198,7 +198,7 @@ export interface PageRequest extends KeyRange, RowOptions {
   readonly maxRows: number;
   readonly maxBytes: number;
   readonly keysOnly: boolean;
-  /** Rows under a range tombstone count against the page. Clients of the first release fail on an empty page. */
+  /** Rows under a range tombstone count against the page, which may then be empty. */
   readonly withHidden?: boolean;
   /** Default: by the applied timestamp. */
   readonly expiryFilter?: ExpiryFilter;

@@ -125,7 +125,6 @@ function planSplit(
   for (const { childRegionId, childPeerIds } of wanted) {
     if (childPeerIds.length !== descriptor.peers.length)
       return refuse(`it has ${descriptor.peers.length} peers, the command brings ${childPeerIds.length} peer ids`);
-    // Checked at every feature level, because a replica of an earlier version would crash on such a split.
     if (!isNew(regionIds, childRegionId) || !childPeerIds.every((id) => isNew(peerIds, id)))
       return refuse(`there can be no new region ${childRegionId} with the peers ${childPeerIds.join(", ")}`);
   }

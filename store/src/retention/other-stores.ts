@@ -105,8 +105,7 @@ export class OtherStores {
       const response = await connection.channel.unary(KvMethods.Routes, request, { timeoutMs: RESPONSE_TIMEOUT_MS });
       // A store that reuses a dead store's address would otherwise count twice.
       if ((await connection.storeId) !== storeId) return undefined;
-      // 0: an older store does not say.
-      if (response.clusterId !== 0 && response.clusterId !== clusterId) return undefined;
+      if (response.clusterId !== clusterId) return undefined;
       // A truncated list does not show what the store lacks.
       if (response.more) return undefined;
       const { routes, unsureRegions } = response;

@@ -37,10 +37,7 @@ const MAX_EVICTIONS = 2_000;
  * them.
  */
 const MAX_ISSUED_AT = 2 ** 52;
-/**
- * Below feature level 3, a client's oldest results are dropped above this total size. From level 2 on, small results
- * are kept.
- */
+/** Legacy entries drop a client's oldest results above this total size. */
 const OLD_CLIENT_BYTES = 16 << 20;
 const OLD_SMALL_RESULT_BYTES = 1_024;
 /**
@@ -111,8 +108,8 @@ export class SessionTable {
   #sessions = new Map<string, Session>();
   #isInOrder = true;
   /**
-   * Each user's watermark, in `oldestIssuedAt`. The record of user 0 applies to all users. The first entry at feature
-   * level 3 creates it, and its `usedAt`, that entry's timestamp, counts as the last use of older sessions.
+   * Each user's watermark, in `oldestIssuedAt`. The record of user 0 applies to all users. The first entry with
+   * users creates it, and its `usedAt`, that entry's timestamp, counts as the last use of older sessions.
    */
   readonly #watermarks = new Map<number, SessionRecord>();
   readonly #bytesByUser = new Map<number, number>();

@@ -93,15 +93,14 @@ describe("a large range deletion", () => {
   });
 
   for (const kind of [ReadKind.READ_SCAN, ReadKind.READ_REVERSE_SCAN]) {
-    it(`ends a page of scan kind ${kind} among its hidden rows, unless the client is too old for that`, async () => {
+    it(`ends a page of scan kind ${kind} among its hidden rows`, async () => {
       const subject = await filled(1_000);
       await execute(subject, DELETION);
       await settled(subject.env, subject.engine.close());
       const { env, region } = await open({ ...subject, limits: { ...limits, scanBytes: 6_400 } });
       const read = { kind, key: bytes("k"), endKey: bytes("l") };
-      const { entries, more, lastKey } = await settled(env, region.read({ ...read, shortPages: true }));
+      const { entries, more, lastKey } = await settled(env, region.read(read));
       assert.deepEqual([entries, more, String(lastKey)], [[], true, keyAt(kind === ReadKind.READ_SCAN ? 99 : 900)]);
-      assert.equal((await settled(env, region.read(read))).more, false);
     });
   }
 

@@ -2,7 +2,7 @@
  * A lower bound on the earliest TTL expiry in a region. It schedules the background sweep.
  *
  * It must never be too high: a merge shifts only the TTLs that it finds from the hint on, and snapshot reads use it to
- * tell how long a pinned state is free of expiry. A hint stored before feature level 10 may be too high, until the
+ * tell how long a pinned state is free of expiry. A hint that an earlier release stored may be too high, until the
  * first build of the expiry index lowers it.
  */
 import type { Sweep } from "@rhea/proto";

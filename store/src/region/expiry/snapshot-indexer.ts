@@ -23,7 +23,7 @@ export class SnapshotIndexer {
     if (this.#build?.isCancelled() !== false) return;
     try {
       const expiresAt = expiryOf(envelope);
-      // Builds before feature level 10 could raise the hint above an expired row.
+      // A hint that an earlier release stored may be above an expired row.
       if (expiresAt < this.#earliest) this.#build = undefined;
       else if (expiresAt !== Infinity) this.#build.add({ key, expiresAt });
     } catch {

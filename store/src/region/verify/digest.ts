@@ -127,7 +127,7 @@ const countersOf = ({ applied: { index, term, revision, timestamp, sequenceFloor
   term,
   revision,
   timestamp,
-  // Omitted when absent, so that older builds compute the same digest.
+  // Omitted when absent, so that all releases compute the same digest.
   ...(sequenceFloor === undefined ? [] : [sequenceFloor]),
   ...(fence === undefined ? [] : [fence.generation, fence.mode, fence.record]),
 ];

@@ -21,7 +21,7 @@ function misdatedArchive() {
   cluster.regions[1]!.revision = 1_000;
   const metadata = () => {
     const timestamp = String(BigInt(trueMs()) << BigInt(TIMESTAMP_LIMITS.logicalBits));
-    return { timeMs: time.clock.wallMs(), featureLevel: 10, config: {}, timestamp };
+    return { timeMs: time.clock.wallMs(), featureLevel: 12, config: {}, timestamp };
   };
   const first = fixture.newWriter({ metadata });
   const write = (value: string, offsetMs = 0, writer: ChainWriter = first) => {

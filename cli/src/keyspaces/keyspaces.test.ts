@@ -32,7 +32,7 @@ function cluster(urls: readonly string[] = []) {
     const admin = {
       keyspaces: { ...keyspaces, ...calls },
       stores,
-      clusterInfo: async () => ({ featureLevel: 8 }),
+      clusterInfo: async () => ({ featureLevel: 12 }),
       close: () => undefined,
     } as unknown as Admin;
     return rheactl(`keyspace ${line}`, { connectAdmin: async () => admin, ...environment });

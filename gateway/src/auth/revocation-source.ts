@@ -86,7 +86,7 @@ export class RevocationSource {
       this.#channels.delete(address);
       channel.close();
       if (!isUnknownCall(RheaError.from(error))) throw error;
-      const why = `the store at ${address} does not report revocations: upgrade it, or pass --pd`;
+      const why = `the store at ${address} does not report revocations: check the address, or pass --pd`;
       throw new RheaError("UNAVAILABLE", why, { cause: error });
     }
   }

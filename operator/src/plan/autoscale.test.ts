@@ -233,7 +233,7 @@ describe("autoscaling by queueing delay and memory", () => {
   it("keeps stores that report nothing, and says so", () => {
     const decided = plan(cluster(4, 1, LONG_AGO), TARGETS, NOW);
     assert.deepEqual(decided.autoscale, { wanted: 4 });
-    assert.match(messageOf(decided), /upgrade the stores and PD/);
+    assert.match(messageOf(decided), /not every store reports/);
   });
 
   it("has the same status while the measurements vary", () => {

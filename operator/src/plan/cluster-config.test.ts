@@ -26,11 +26,7 @@ describe("users in the plan", () => {
   it("get their weights, and the default when the field is removed", () => {
     const sent = (known: PdUser, user: typeof ada) => {
       const config = { ...view().config, users: { list: [known] } };
-      const [action] = plan(
-        observed({ view: view({ config, featureLevel: 8 }) }),
-        wanted({ users: [user] }),
-        NOW,
-      ).actions;
+      const [action] = plan(observed({ view: view({ config }) }), wanted({ users: [user] }), NOW).actions;
       return action?.kind === "setClusterConfig" ? action.config.users?.list : undefined;
     };
     const heavy = { ...ada, weight: 5 };

@@ -39,7 +39,7 @@ export function evaluatePressure(reports: readonly (PdPressure | undefined)[], a
     ...(targetMemoryPercent === undefined ? [] : evaluateMemory(stores, targetMemoryPercent)),
   ];
   if (signals.length > 0 && stores.length < reports.length) {
-    const message = "not every store reports queueing delay and memory (if this lasts, upgrade the stores and PD)";
+    const message = "not every store reports queueing delay and memory yet";
     return { isHigh: false, minStores: Infinity, message };
   }
   const worst = signals.find(({ isHigh }) => isHigh) ?? signals.find(({ message }) => message !== undefined);

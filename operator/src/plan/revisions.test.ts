@@ -5,7 +5,7 @@ import { plan } from "./plan.js";
 import type { Revision, RolloutState } from "./revision-state.js";
 import { FAILING, NOW, observed, pdRecord, pdStore, record, view, wanted } from "./testing/plan-fixture.js";
 
-const OLD: Revision = { settings: { image: "rhea:1" }, pullSecrets: [], outdated: "image", featureLevel: 11 };
+const OLD: Revision = { settings: { image: "rhea:1" }, pullSecrets: [], outdated: "image", featureLevel: 12 };
 const NEW: Revision = { settings: { image: "rhea:2" }, pullSecrets: [] };
 const READY = { kind: "running", sinceMs: NOW - 700_000, isReady: true } as const;
 const CRASHING = { ...FAILING, restartsByItself: true } as ProcessState;
@@ -24,7 +24,7 @@ function decide(stores: readonly Partial<StoreRecord>[], state: RolloutState, mo
   const seen = observed({
     pds: [pdRecord(0, member(NEW, NEW))],
     stores: [0, 1, 2].map((i) => record(i, stores[i] ?? member(OLD, OLD))),
-    view: view({ featureLevel: 11 }),
+    view: view({ featureLevel: 12 }),
     rollouts: { pd: { state: { updating: {} } }, store: { state } },
     ...more,
   });
@@ -122,7 +122,7 @@ describe("revisions", () => {
   for (const [when, first, more, spec] of [
     ["while the member replays its log", member(NEW, OLD, { ...READY, isReady: false }), {}, {}],
     ["while its node is lost", { ...member(NEW, OLD, CRASHING), host }, {}, {}],
-    ["across a raised feature level", member(NEW, OLD, CRASHING), { view: view({ featureLevel: 12 }) }, {}],
+    ["across a raised feature level", member(NEW, OLD, CRASHING), { view: view({ featureLevel: 13 }) }, {}],
     ["while the feature level is unknown", member(NEW, OLD, CRASHING), { view: undefined }, {}],
     ["without a deadline", member(NEW, OLD, CRASHING), {}, { progressDeadlineMs: 0 }],
   ] as const) {

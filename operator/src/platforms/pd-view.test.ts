@@ -12,7 +12,7 @@ describe("view of PD", () => {
           clusterId: 1,
           bootstrapped: true,
           bootstrappedAt: 0,
-          featureLevel: 1,
+          featureLevel: 12,
           members: [],
           config: null,
           loss: null,

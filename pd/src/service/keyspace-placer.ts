@@ -42,8 +42,8 @@ export class KeyspacePlacer {
   }
 
   /**
-   * The id of the keyspace's region, or 0 if it has none with a leader yet. Rejects with INVALID_ARGUMENT,
-   * VERSION_UNSUPPORTED or OPERATION_REFUSED.
+   * The id of the keyspace's region, or 0 if it has none with a leader yet. Rejects with INVALID_ARGUMENT or
+   * OPERATION_REFUSED.
    */
   async place(name: string): Promise<number> {
     this.#requirePlaceable(name);

@@ -28,7 +28,7 @@ async function startWorld(seed: number) {
   const env = processEnvironment(cluster, "c");
   const client = createClient({ pd, forRestore: true }, env);
   const repository = { store: memoryObjectStore(), codec: objectCodec() };
-  const readMetadata = async () => ({ timeMs: env.clock.wallMs(), featureLevel: 9, config: {}, timestamp: "1" });
+  const readMetadata = async () => ({ timeMs: env.clock.wallMs(), featureLevel: 12, config: {}, timestamp: "1" });
   const archiving = { repository, cuts: cutSource({ admin: client.admin, env }), env, readMetadata };
   const dependencies = {
     repository,

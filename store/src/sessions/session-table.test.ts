@@ -48,7 +48,7 @@ describe("session table", () => {
     assert.equal(table.lookup(command(3, 1)).kind, "duplicate");
   });
 
-  it("remembers small results whatever large ones come after them, but for entries that older stores apply too", () => {
+  it("remembers small results whatever large ones come after them, but for legacy entries", () => {
     for (const [featureLevel, kind] of [
       [1, "applied"],
       [2, "duplicate"],

@@ -49,7 +49,7 @@ describe("shared intents @slow", function () {
     await assert.rejects(prepare("w"), BUSY);
   });
 
-  it("exclude the gets of a procedure or of feature level 8, both ways", async () => {
+  it("exclude the gets of a procedure or of a legacy entry, both ways", async () => {
     await prepare("t");
     await assert.rejects(prepare("old", [GET], false), BUSY);
     await resolve("t");

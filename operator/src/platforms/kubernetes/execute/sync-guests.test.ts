@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { GuestCluster, GuestRequest } from "@rhea/client";
-import { RheaError, silentLogger } from "@rhea/common";
+import { silentLogger } from "@rhea/common";
 import { createRandom } from "@rhea/testkit";
 import type { RheaClusterSpec } from "../../../api/index.js";
 import { createCa } from "../../../certificates/index.js";
@@ -151,9 +151,6 @@ describe("a host's guests", () => {
     assert.deepEqual(await host.sync(), []);
     host.putGuest();
     assert.equal(blocker(), "none");
-    host.pd.guests = () => Promise.reject(new RheaError("VERSION_UNSUPPORTED", "unknown call"));
-    await host.sync();
-    assert.match(blocker(), /set a newer spec.image/);
   });
 
   it("block its deletion, and only they", async () => {

@@ -52,11 +52,8 @@ export async function syncGuests(
   let known: readonly GuestCluster[];
   try {
     known = await pd().guests(CALL);
-  } catch (thrown) {
-    if (RheaError.from(thrown).code !== "VERSION_UNSUPPORTED") return wanted.length > 0;
-    const refusal = "runs a version that cannot share its PD: set a newer spec.image or spec.version there";
-    reconcilerState.guests = new Map(wanted.map((guest) => [guest.identity.clusterId, { refusal }]));
-    return false;
+  } catch {
+    return wanted.length > 0;
   }
   const found = new Map<number, GuestRegistration>(
     known.map(({ clusterId, authorities }) => [clusterId, { authorities }]),

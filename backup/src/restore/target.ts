@@ -23,8 +23,10 @@ export interface RestoreTarget {
 }
 
 /** False for a keyspace that was never written to, such as a `default` that a health check created. */
-export function isInUse({ state, revision, keys, leases, isAuthEnabled }: KeyspaceInfo): boolean {
-  return state === KeyspaceState.KEYSPACE_SERVING && (revision > 1 || keys + leases > 0 || isAuthEnabled);
+export function isInUse({ state, revision, compactedRevision, keys, leases, isAuthEnabled }: KeyspaceInfo): boolean {
+  // The successor of a deleted keyspace begins at a high revision, and is compacted up to it.
+  const hasHistory = revision > Math.max(1, compactedRevision);
+  return state === KeyspaceState.KEYSPACE_SERVING && (hasHistory || keys + leases > 0 || isAuthEnabled);
 }
 
 /** Also true during an import or a restore. */

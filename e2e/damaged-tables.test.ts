@@ -1,5 +1,6 @@
 /** Tables that are damaged under running processes, without an operator. Runs the built programs. */
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { zeroSector } from "./harness/damage.js";
@@ -31,6 +32,8 @@ describe("a cluster with a zeroed sector", function () {
       const hasReplica = routes.every(({ region }) => region?.peers.some((peer) => peer.storeId === storeId));
       return storeId !== before?.storeId && hasReplica && health.every(({ fullyReplicated }) => fullyReplicated);
     });
+
+    assert.ok(readdirSync(join(cluster.dataDirOf("store-0"), "data")).includes(`older-${before?.storeId}`));
 
     zeroSector(join(cluster.dataDirOf("pd-0"), "data"));
     const { code, err } = await cluster.process("pd-0").ended;

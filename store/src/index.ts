@@ -24,6 +24,7 @@ export { STORE_CONFIG, type StoreConfig } from "./process/config.js";
 export type { FakePd } from "./process/fake-pd.js";
 export { identityIn } from "./process/recorded-identity.js";
 export { startStore, type RunningStore } from "./process/start-store.js";
+export { isEngineDamage } from "./process/replace-damaged.js";
 export { superviseStore } from "./process/supervise.js";
 export { auditedNet } from "./audit/audited-net.js";
 export { differences } from "./region/verify/digest.js";

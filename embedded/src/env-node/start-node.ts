@@ -9,7 +9,7 @@ import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, typ
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { ClusterKey, grpcNet } from "@rhea/rpc";
 import { STORE_CONFIG, superviseStore, type Procedure, type RunningStore, type StoreConfig } from "@rhea/store";
-import { openStoreKv, readProcedures } from "@rhea/store/env-node";
+import { hasPinnedData, openStoreKv, readProcedures } from "@rhea/store/env-node";
 import { ALL_KEYS, type HandlerQueue } from "../handlers.js";
 import { joinHooks } from "../join.js";
 import { KillSwitch } from "../kill-switch.js";
@@ -156,6 +156,7 @@ async function runStore(plan: NodePlan, run: StoreRun): Promise<void> {
       pdNet: killableNet(killSwitch, pdNet),
       logger,
     },
+    hasPinnedData: () => hasPinnedData(config.dataDir, config["kept.ms"]),
     openKv: (directory) => openKillableKv(killSwitch, () => openStoreKv(config, directory, logger)),
   });
 }

@@ -1,11 +1,10 @@
 /** Puts a PD member together from Node's environment. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { type ConfigOf, type Logger, RheaError, VERSION, decodePem } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeRng, nodeScheduler, type ProcessAuditLog } from "@rhea/common/env-node";
 import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
 import { FEATURE_LEVEL } from "@rhea/proto";
-import { auditedNet } from "@rhea/store";
+import { auditedNet, isEngineDamage } from "@rhea/store";
 import { logRepair, openLevelKv } from "@rhea/store/env-node";
 import {
   DEFAULT_SETTINGS,
@@ -64,7 +63,7 @@ export async function startPd(
 
 /** Damaged tables count as a lost disk, so that the operator replaces the member at once. */
 function lostIfDamaged(error: RheaError, dataDir: string): RheaError {
-  if (error.code !== "CORRUPTION" || error.details.file?.startsWith(join(dataDir, "data")) !== true) return error;
+  if (!isEngineDamage(error, `${dataDir}/data`)) return error;
   const advice = "remove this member and add an empty one, or rebuild PD if the others have no majority";
   return new RheaError("DISK_LOST", `${error.message.split("; ")[0]}; ${advice}`, { cause: error });
 }

@@ -4,3 +4,4 @@ export { logRepair } from "./leveldb/repair-log.js";
 export { openStoreKv } from "./open-kv.js";
 export { readProcedures } from "./read-procedures.js";
 export { processUsage } from "./process-usage.js";
+export { hasPinnedData } from "./stopped-data.js";

@@ -11,7 +11,7 @@ import { nodeDisk } from "@rhea/common/env-node";
 import type { Row } from "@rhea/etcd";
 import { loadRegions } from "../peers/load-regions.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import { loadRetained } from "../retention/retained-record.js";
+import { loadRetained, loadRunningTime } from "../retention/retained-record.js";
 import { rowsInEngine, rowsInFiles, type RetainedRow } from "../retention/retained-rows.js";
 import { keyspaceRowsInEngine, keyspaceRowsInFiles } from "../retention/keyspace-rows.js";
 import type { KvEngine } from "../kv/engine.js";
@@ -96,6 +96,16 @@ export function listStoppedRegions(storeDirectory: string, readGroups: ReadGroup
     regions: await readRegions(kv, await readGroups(), findings),
     findings: findings.list(),
   }));
+}
+
+/**
+ * Whether a stopped store retains data for longer than `keepMs`. An engine that cannot be read counts as one that does.
+ */
+export function hasPinnedData(storeDirectory: string, keepMs: number): Promise<boolean> {
+  return withStoppedEngine(storeDirectory, async (kv) => {
+    const endMs = loadRunningTime(kv).runningMs + keepMs;
+    return (await loadRetained(kv)).some(({ record: { dueMs } }) => dueMs === null || dueMs > endMs);
+  }).catch(() => true);
 }
 
 async function withStoppedEngine<T>(

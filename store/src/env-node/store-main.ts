@@ -30,6 +30,7 @@ import { keepHeapSmall } from "./gc-tuning.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
 import { processUsage } from "./process-usage.js";
+import { hasPinnedData } from "./stopped-data.js";
 import { readProcedures } from "./read-procedures.js";
 
 const AUDIT_MARGIN_BYTES = 256 << 20;
@@ -75,6 +76,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,
     openKv: (directory) => ballast.during(() => openStoreKv(config, directory, logger, onPhase)),
+    hasPinnedData: () => hasPinnedData(config.dataDir, config["kept.ms"]),
     openEtcdPort: etcdPortOf(config, logger, audit),
     onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
     onPhase,

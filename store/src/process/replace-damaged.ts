@@ -3,17 +3,18 @@
  * can hide or misplace any key, so none of its replicas can be trusted. Like a store with a stale disk, it starts over
  * empty once PD confirms that its regions have a quorum without it.
  */
+import { posix } from "node:path";
 import { RheaError } from "@rhea/common";
 import { readIdentity } from "@rhea/raft";
-import { dataDirectoryOf, directoriesOf, type StoreConfig } from "./config.js";
+import { directoriesOf, type StoreConfig } from "./config.js";
 import { reinitialize } from "./reinitialize.js";
 
 /** Enough for elections, and for a restarted PD to hear from its stores. */
 const CONSENT_MS = 30_000;
 
-export function isEngineDamage({ code, details }: RheaError, config: StoreConfig): boolean {
-  const engineDirectory = `${dataDirectoryOf(config.dataDir)}/${config.engine}`;
-  return code === "CORRUPTION" && details.file?.startsWith(engineDirectory) === true;
+/** Whether an error is about the files of the engine in `engineDirectory`. */
+export function isEngineDamage({ code, details }: RheaError, engineDirectory: string): boolean {
+  return code === "CORRUPTION" && posix.normalize(details.file ?? "").startsWith(posix.normalize(engineDirectory));
 }
 
 /**
@@ -23,9 +24,9 @@ export function isEngineDamage({ code, details }: RheaError, config: StoreConfig
 export async function replaceDamaged(
   damage: RheaError,
   config: StoreConfig,
-  options: Pick<Parameters<typeof reinitialize>[0], "env" | "isStopped" | "onPhase">,
+  options: Pick<Parameters<typeof reinitialize>[0], "env" | "isStopped" | "onPhase" | "isPinned">,
 ): Promise<void> {
-  const { env, isStopped } = options;
+  const { env } = options;
   const directories = directoriesOf(config, env.disk);
   const identity = (await readIdentity(directories))?.data;
   if (identity?.name !== config.name || identity.clusterId !== (config.clusterId ?? identity.clusterId)) throw damage;
@@ -38,11 +39,9 @@ export async function replaceDamaged(
     pd: config.pd,
     directories,
     identity,
-    isPinned: false,
     store: { storeId, name, uuid: Buffer.from(uuid, "hex") },
     refusal: new RheaError("DISK_LOST", damage.message, { cause: damage }),
     disk: "damaged",
-    isStopped,
     onWaiting: (why) => {
       if (env.clock.monotonicMs() < endMs) return;
       const advice = "start PD and the other stores, or see docs/operating/recovery.md#handle-a-damaged-disk";

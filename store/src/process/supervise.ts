@@ -7,12 +7,14 @@ import { RheaError } from "@rhea/common";
 import { openRecoveryPort } from "./recovery-port.js";
 import { reinitialize } from "./reinitialize.js";
 import { isEngineDamage, replaceDamaged } from "./replace-damaged.js";
-import type { StoreConfig } from "./config.js";
+import { dataDirectoryOf, type StoreConfig } from "./config.js";
 import { startStore, type RunningStore, type StoreDependencies } from "./start-store.js";
 
 interface SupervisorDependencies extends Omit<StoreDependencies, "onRestart"> {
   /** Resolves with the reason when the process is asked to stop. */
   readonly shutdown: Promise<string>;
+  /** Whether the closed store's damaged engine may have retained data that must outlast it. Default true. */
+  readonly hasPinnedData?: () => Promise<boolean>;
   /** Called after each start, and with undefined when that store is abandoned. */
   readonly onRunning: (store: RunningStore | undefined) => void;
 }
@@ -26,7 +28,12 @@ export async function superviseStore(initial: StoreConfig, dependencies: Supervi
   const signal = { isStopped: false };
   void shutdown.then(() => (signal.isStopped = true));
   const isStopped = (): boolean => signal.isStopped;
-  const isDamage = (error: RheaError): boolean => fakePd === undefined && isEngineDamage(error, initial);
+  const engineDirectory = `${dataDirectoryOf(initial.dataDir)}/${initial.engine}`;
+  const isDamage = (error: RheaError): boolean => fakePd === undefined && isEngineDamage(error, engineDirectory);
+  const replace = async (damage: RheaError, config: StoreConfig): Promise<void> => {
+    const isPinned = (await dependencies.hasPinnedData?.()) ?? true;
+    await replaceDamaged(damage, config, { env, isStopped, onPhase, isPinned });
+  };
   for (let config = initial; !signal.isStopped;) {
     let finish: (refusal: RheaError | undefined) => void = () => undefined;
     const ended = new Promise<RheaError | undefined>((resolve) => (finish = resolve));
@@ -45,7 +52,7 @@ export async function superviseStore(initial: StoreConfig, dependencies: Supervi
     // Stopped while it waited for PD at its first start: there is nothing yet that would have to be closed in order.
     if (store === undefined) return;
     if (store instanceof RheaError) {
-      await replaceDamaged(store, config, { env, isStopped, onPhase });
+      await replace(store, config);
       continue;
     }
     onRunning(store);
@@ -60,7 +67,7 @@ export async function superviseStore(initial: StoreConfig, dependencies: Supervi
     else if (isDamage(end)) {
       // The last flush fails if a compaction has met the damage.
       await store.abandon().catch((error: unknown) => env.logger.log("warn", `while stopping: ${String(error)}`));
-      await replaceDamaged(end, config, { env, isStopped, onPhase });
+      await replace(end, config);
     } else await waitAsRejected(config, dependencies, store, end, isStopped);
     await store.recovery.idle();
   }

@@ -10,12 +10,12 @@ import type { DiskReservations } from "../base/disk-reservations.js";
 import type { PendingClears } from "./pending-clears.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { RUNNING_TIME_KEY, retainedKey, retainedSessionKey, retainedSessionRange, rowRanges } from "../format/keys.js";
-import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
+import { encodeJsonRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { RetainedRegion } from "../region/region.js";
 import { writeSnapshot } from "../region/snapshot-save.js";
-import { encodeRetainedRecord, loadRetained, type RetainedRecord } from "./retained-record.js";
+import { encodeRetainedRecord, loadRetained, loadRunningTime, type RetainedRecord } from "./retained-record.js";
 import { rowsInEngine, rowsInFiles, type RetainedRow } from "./retained-rows.js";
 import { RunningTime } from "./running-time.js";
 
@@ -86,12 +86,9 @@ export class RetainedData {
   /** Loads the persisted state. */
   async load(): Promise<void> {
     const { kv } = this.#options;
-    const stored = kv.get(RUNNING_TIME_KEY);
-    if (stored !== undefined) {
-      const { runningMs, lastId } = decodeJsonRecord(stored, "running time") as Record<string, number>;
-      this.#time.resume(runningMs ?? 0);
-      this.#lastId = lastId ?? 0;
-    }
+    const { runningMs, lastId } = loadRunningTime(kv);
+    this.#time.resume(runningMs);
+    this.#lastId = lastId;
     for (const { id, record } of await loadRetained(kv)) this.#add(id, record);
     await this.#removeStrayFiles();
   }

@@ -4,8 +4,8 @@
  */
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
-import { RETAINED_RANGE, sequenceOfKey } from "../format/keys.js";
-import { encodeRegionJson, decodeRegionJson, type ApplyState } from "../format/region-record.js";
+import { RETAINED_RANGE, RUNNING_TIME_KEY, sequenceOfKey } from "../format/keys.js";
+import { decodeJsonRecord, decodeRegionJson, encodeRegionJson, type ApplyState } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 
 /** Data that no region of this store owns any more. */
@@ -45,4 +45,10 @@ export async function loadRetained(kv: KvEngine): Promise<{ readonly id: number;
     for (const { key, value } of rows) retained.push({ id: sequenceOfKey(key), record: decodeRetainedRecord(value) });
   }
   return retained;
+}
+
+/** The store's cumulative uptime as last saved, and the highest id of retained data. Throws CORRUPTION. */
+export function loadRunningTime(kv: KvEngine): { readonly runningMs: number; readonly lastId: number } {
+  const stored = kv.get(RUNNING_TIME_KEY);
+  return { runningMs: 0, lastId: 0, ...(stored && (decodeJsonRecord(stored, "running time") as object)) };
 }

@@ -58,7 +58,7 @@ export class ScrubThread {
       });
   }
 
-  /** Rejects once the database must not be read any more: CORRUPTION, or DISK_FAILED if the thread has died. */
+  /** Rejects once the database must not be read any more: CORRUPTION, or DISK_FAILED if it cannot be verified. */
   get failed(): Promise<void> {
     return this.#failed.promise;
   }
@@ -122,8 +122,13 @@ export class ScrubThread {
   }
 
   #onDamage({ file, problem, isIoError }: Damage): void {
+    if (this.#state !== "verifying" && isIoError) {
+      // The next start finds out whether the error has passed.
+      this.#fail(this.#cannotVerify(`${file}: ${problem}`));
+      return;
+    }
     try {
-      if (this.#state !== "verifying" && !isIoError)
+      if (this.#state !== "verifying")
         writeFileSync(join(this.#directory, DAMAGE_MARKER), `${file}: ${problem}\n`, { flush: true });
     } catch (error) {
       this.#warnings.log("error", "could not record that a table is damaged", { error: String(error) });

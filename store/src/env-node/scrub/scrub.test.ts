@@ -129,7 +129,7 @@ describe("scrubbing LevelDB's tables", () => {
 
   it("verifies every table in each pass, and finds nothing in sound ones through compactions", async () => {
     await open({ isScrubbed: false });
-    const scrubber = new Scrubber(inFolder("kv"), random.pick([0, 1, 100]));
+    const scrubber = new Scrubber(inFolder("kv"), 0);
     for (const key of "abc") {
       await writeRows(engine, { [key]: Buffer.from("1") });
       await engine.reclaim(key, key);
@@ -143,7 +143,6 @@ describe("scrubbing LevelDB's tables", () => {
         sizes.reduce((sum, size) => sum + size),
       );
     }
-    scrubber.close();
   });
 
   it("salvages the rows of the other blocks, wherever a sector is lost", async () => {

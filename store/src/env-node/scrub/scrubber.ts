@@ -100,11 +100,6 @@ export class Scrubber {
     if (bytes !== undefined) verifyAndClose(openTable(this.#directory, fileNumber, bytes));
     return bytes ?? 0;
   }
-
-  close(): void {
-    for (const { fd } of this.#held.values()) closeSync(fd);
-    this.#held.clear();
-  }
 }
 
 const isMissing = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === "ENOENT";

@@ -21,7 +21,8 @@ export interface DamagedBlock extends BlockHandle {
 
 /** Whether an error of a read shows damage: bytes that fail a check, or a sector that the disk cannot read. */
 export const isDamage = (error: unknown): error is Error =>
-  isRangeError(error) || (error as NodeJS.ErrnoException).code === "EIO";
+  (isRangeError(error) && !error.message.includes("allocation failed")) ||
+  (error as NodeJS.ErrnoException).code === "EIO";
 
 /**
  * Yields the damaged blocks of an open table. Blocking. Throws the other errors of the file system.

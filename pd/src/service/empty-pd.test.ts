@@ -75,6 +75,14 @@ describe("an empty PD that has chosen its own cluster id", () => {
     await assert.rejects(listStores(), LOST);
   });
 
+  it("goes on serving a cluster that is over an hour old", async () => {
+    const { time, bootstrap, formerStoreCalls, listStores } = await start();
+    await time.finish(bootstrap());
+    await time.advance(3_601_000);
+    await formerStoreCalls();
+    assert.equal((await listStores()).stores.length, 1);
+  });
+
   it("is rebuilt as a new cluster only when those stores have stopped, and then ignores them", async () => {
     const { time, bootstrap, formerStoreCalls, rebuild } = await start();
     await formerStoreCalls();

@@ -48,6 +48,11 @@ import {
 } from "./stores-api.js";
 import { raiseTimestamps, takeTimestamps } from "./timestamps-api.js";
 
+/**
+ * A cluster that has served for longer is not closed for the stores of another, which may only have a wrong address.
+ */
+const NEW_CLUSTER_MS = 3_600_000;
+
 /** How a PD member is set up. */
 export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
   readonly clusterId: number;
@@ -292,6 +297,7 @@ class PdMember implements Pd {
       onOtherCluster: async (id, store) => {
         const host = this.#leading;
         if (host === undefined || this.#options.hasRandomId !== true) return;
+        if (host.isBootstrapped && this.#options.clock.wallMs() - host.bootstrappedAtMs > NEW_CLUSTER_MS) return;
         // A restore replaces a cluster on purpose, and the stores of a former guest have another id anyway.
         const { restore, restoredFrom } = host.restoreGate.state;
         if (this.#options.awaitRestore === true || restore !== null || restoredFrom !== "") return;

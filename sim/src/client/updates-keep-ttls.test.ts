@@ -141,7 +141,7 @@ for (const [where, splitKeys] of Object.entries({ "in one region": [], "across r
 
     it("follow the rules of the last release until the feature level rises", async () => {
       const { kv, time, after } = await start({ featureLevel: MIN_LEVEL });
-      for (const name of ["compareAndPut", "a procedure"])
+      for (const name of ["compareAndPut", "compareAndPutAll", "a procedure"])
         assert.deepEqual(await after(() => UPDATES[name]!(kv, {})), [Infinity, Infinity]);
       await time.finish(kv.put("absent", "", { keepTtl: true }));
     });

@@ -11,15 +11,16 @@ import { RheaError } from "@rhea/common";
  * stores and PD members (docs/internals/formats.md, Feature levels).
  */
 export const FEATURE_LEVEL = 13;
+
+/** Every store answers at a placeholder route. */
+export const PLACEHOLDERS_LEVEL = 13;
 /** A lock's row has the length of its lease. */
 export const LOCK_LEASE_LEVEL = 13;
 /** `rheactl restore` has `--bootstrap=check`. */
 export const RESTORE_CHECK_LEVEL = 13;
-
-/** From this level on a deleted keyspace leaves its revision for the next of that name. */
+/** A deleted keyspace leaves its revision for the next of that name. */
 export const FORMER_REVISION_LEVEL = 13;
-
-/** From here on, an update keeps its key's TTL, and a put with `must_exist` creates no key. */
+/** An update keeps its key's TTL, and a put with `must_exist` creates no key. */
 export const KEPT_TTLS_LEVEL = 13;
 
 /**

@@ -32,7 +32,9 @@ const TTL_TOLERANCE_MS = 5_000;
 async function* targetRows(client: RheaClient, prefix: string): Batches<MaterializedRow> {
   let batch: MaterializedRow[] = [];
   let bytes = 0;
-  for await (const { key, value, ttlMs } of client.iterator({ prefix: fromLatin1(prefix), bufSize: PAGE.rows })) {
+  // A snapshot would make the stores save every row that the restore replaces, and can expire.
+  const rows = client.iterator({ prefix: fromLatin1(prefix), bufSize: PAGE.rows, consistent: false });
+  for await (const { key, value, ttlMs } of rows) {
     batch.push({ key: toLatin1(key), value, ttlMs });
     bytes += key.length + value.length;
     if (batch.length < PAGE.rows && bytes < PAGE.bytes) continue;

@@ -47,7 +47,7 @@ export interface CommitOptions extends CallOptions {
   readonly versions?: boolean | undefined;
 }
 
-/** The versions that a transaction read and wrote, in call order.  */
+/** The versions that a transaction read and wrote, in call order. */
 export interface TransactionVersions {
   /** Undefined for an absent key. */
   readonly gets: (Version | undefined)[];

@@ -3,14 +3,11 @@
  * or the user could search for a hidden boundary.
  */
 import { intersection, overlaps, prefixEnd, toLatin1, type Caller } from "@rhea/common";
-import { RouteMask, type Grant } from "@rhea/proto";
+import { PLACEHOLDERS_LEVEL, RouteMask, type Grant } from "@rhea/proto";
 import type { ClusterView, RegionView } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
 
 type Lookups = Pick<ClusterView["regions"], "get" | "find" | "scan">;
-
-/** From this level on every store answers at a placeholder route. An older one shows users its regions anyway. */
-const PLACEHOLDERS_LEVEL = 13;
 
 export function regionsFor(coordinator: Coordinator, caller: Caller | undefined): Lookups {
   const { regions, settings } = coordinator.cluster;

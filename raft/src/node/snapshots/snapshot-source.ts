@@ -26,7 +26,7 @@ export interface SnapshotSource {
 export async function saveForSending(
   staging: SnapshotStaging,
   stateMachine: StateMachine,
-  schedule: (barrier: ApplyBarrier) => void,
+  schedule: (barrier: ApplyBarrier) => unknown,
 ): Promise<SnapshotSource> {
   const name = await staging.send();
   const directory = staging.filesOf(name);

@@ -15,13 +15,13 @@ const ARROWS = {
   client: ["rpc", "common", "proto"],
   backup: ["client", "etcd", "common", "proto"],
   embedded: ["client", "store", "pd", "raft", "rpc", "common", "proto"],
-  history: ["common"],
+  linearizability: ["common"],
   dashboard: ["client", "common"],
   gateway: ["client", "rpc", "common", "proto", "embedded"], // embedded: the store of its tests
   resources: ["client", "rpc", "common", "proto"],
   operator: ["resources", "dashboard", "client", "rpc", "common", "proto"],
-  cli: ["backup", "dashboard", "client", "resources", "operator", "history", "etcd", "rpc", "common", "proto"],
-  sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "history", "operator"],
+  cli: ["backup", "dashboard", "client", "resources", "operator", "linearizability", "etcd", "rpc", "common", "proto"],
+  sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "linearizability", "operator"],
 };
 const PACKAGES = Object.keys(ARROWS);
 

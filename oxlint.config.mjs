@@ -17,7 +17,7 @@ const INJECTED =
 
 /** Packages, or parts of them, in which nothing but `env-node` may touch the machine. */
 const PURE = [
-  ...["common", "testkit", "raft", "etcd", "store", "pd", "client", "backup", "embedded", "history", "sim"].map(
+  ...["common", "testkit", "raft", "etcd", "store", "pd", "client", "backup", "embedded", "linearizability", "sim"].map(
     (name) => `${name}/src/**/*.ts`,
   ),
   "operator/src/plan/**/*.ts",

@@ -13,7 +13,7 @@ import {
   TRANSACTION_PROCEDURE,
   TransactionWorkload,
   VERSION_COMMANDS,
-} from "@rhea/history";
+} from "@rhea/linearizability";
 import { createRandom, folderPerSuite, succeeds } from "@rhea/testkit";
 import { paddingOf } from "./consistency/padding.js";
 import { startBackupAgent, type BackupAgent } from "./harness/backup-agent.js";

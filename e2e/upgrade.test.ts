@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
-import { TRANSACTION_PROCEDURE } from "@rhea/history";
+import { TRANSACTION_PROCEDURE } from "@rhea/linearizability";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { setBoundary } from "./harness/boundaries.js";

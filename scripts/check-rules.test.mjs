@@ -188,8 +188,8 @@ describe("rules: arrows @slow", function () {
     ["a cycle", "no-cycles", "raft/src/node/y.ts", 'export * from "./z.js";'],
     ["a cycle of types", "no-cycles", "pd/src/c.ts", 'export type * from "./d.js";'],
     ["an import of a test", "tests-are-leaves", "store/src/a.ts", 'export * from "./x.test.js";'],
-    ["an undeclared dependency", "declared", "history/src/a.ts", 'export * from "yaml";'],
-    ["an import of nothing", "resolvable", "history/src/b.ts", 'export * from "./nowhere.js";'],
+    ["an undeclared dependency", "declared", "linearizability/src/a.ts", 'export * from "yaml";'],
+    ["an import of nothing", "resolvable", "linearizability/src/b.ts", 'export * from "./nowhere.js";'],
   ]);
   const allowed = {
     "raft/src/node/x.ts": 'export { RheaError } from "@rhea/common";\n',

@@ -435,7 +435,7 @@ describe("rheactl", () => {
       clusterId: 1,
       bootstrapped: true,
       bootstrappedAt: 0,
-      featureLevel: 1,
+      featureLevel: 12,
       members: [],
       version: "0.1.0",
       loss: null,

@@ -10,7 +10,7 @@ import {
   TransactionWorkload,
   VERSION_COMMANDS,
   type TransactionCommand,
-} from "@rhea/history";
+} from "@rhea/linearizability";
 import { createRandom } from "@rhea/testkit";
 import { until } from "../harness/process.js";
 

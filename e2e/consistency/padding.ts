@@ -1,7 +1,7 @@
 /** Makes a workload's values large in the stores, while its history and counterexamples keep the short ones. */
 import { createHash } from "node:crypto";
 import type { RheaClient } from "@rhea/client";
-import type { MixClient } from "@rhea/history";
+import type { MixClient } from "@rhea/linearizability";
 
 /** Text that depends on `value` alone, and that LevelDB cannot compress. It has no comma. */
 export function paddingOf(value: string, bytes: number): string {

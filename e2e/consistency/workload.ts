@@ -10,8 +10,8 @@ import type { RheaClient, Snapshot } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
-import { Mix, checkLinearizable, createHistory, rowModel } from "@rhea/history";
-import type { MixCaller, MixClient, Row, RowOp, RowResult } from "@rhea/history";
+import { Mix, checkLinearizable, createHistory, rowModel } from "@rhea/linearizability";
+import type { MixCaller, MixClient, Row, RowOp, RowResult } from "@rhea/linearizability";
 import { withPadding } from "./padding.js";
 
 const HOT = 6;

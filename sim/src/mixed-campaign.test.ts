@@ -1,5 +1,5 @@
 /** Simulations whose clients mix every command. `MIXED_SEEDS=100-199` runs others. */
-import { MIX_COMMANDS } from "@rhea/history";
+import { MIX_COMMANDS } from "@rhea/linearizability";
 import { itHolds } from "./env-node/testing/worlds.js";
 import { runMixedSimulation } from "./world/mixed-simulation.js";
 

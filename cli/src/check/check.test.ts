@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { RheaError } from "@rhea/common";
-import { MIX_COMMANDS } from "@rhea/history";
+import { MIX_COMMANDS } from "@rhea/linearizability";
 import { createRandom } from "@rhea/testkit";
 import { Keyboard, rheactl } from "../testing/command-run.js";
 import { MapStore } from "../testing/map-store.js";

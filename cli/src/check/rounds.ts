@@ -7,7 +7,7 @@
  * time, so the next round then uses new keys.
  */
 import type { RheaError } from "@rhea/common";
-import { Mix, type Called, type MixCaller, type MixClient } from "@rhea/history";
+import { Mix, type Called, type MixCaller, type MixClient } from "@rhea/linearizability";
 import { isTransient } from "../commands/context.js";
 import type { Scratch } from "../commands/scratch.js";
 import type { CliEnvironment } from "../environment.js";

@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { ReadOptions, RheaClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
-import { checkLinearizable, createHistory, registerModel, type RegisterOp, type RegisterResult } from "@rhea/history";
+import {
+  checkLinearizable,
+  createHistory,
+  registerModel,
+  type RegisterOp,
+  type RegisterResult,
+} from "@rhea/linearizability";
 import { createRandom } from "@rhea/testkit";
 import { makeSimulation } from "./testing/simulation.js";
 

@@ -3,7 +3,7 @@
  * has one owner, and nothing is frozen or left behind.
  */
 import { InvariantError, RheaError } from "@rhea/common";
-import { MIX_PROCEDURE } from "@rhea/history";
+import { MIX_PROCEDURE } from "@rhea/linearizability";
 import { compileProcedures } from "@rhea/store";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import { randomKey } from "../world/clients.js";

@@ -2,7 +2,7 @@
  * Checks histories of append-only lists against the final lists, which give the order of all appends. It takes one
  * pass, whereas the general search in `history/` may give up when many appends have unknown outcomes.
  */
-import type { AppendListOp, AppendListResult, Operation } from "@rhea/history";
+import type { AppendListOp, AppendListResult, Operation } from "@rhea/linearizability";
 
 type ListOperation = Operation<AppendListOp, AppendListResult>;
 

@@ -4,7 +4,7 @@
  * cannot have been applied, and otherwise stays open. A call's first outcome is final.
  */
 import { RheaError } from "@rhea/common";
-import { createHistory, type AppendListOp, type AppendListResult, type History } from "@rhea/history";
+import { createHistory, type AppendListOp, type AppendListResult, type History } from "@rhea/linearizability";
 import { createProcessTime } from "@rhea/testkit";
 import type { RaftContext } from "./raft-context.js";
 

@@ -4,7 +4,7 @@
  * equal byte for byte.
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
-import { appendListModel, checkLinearizable } from "@rhea/history";
+import { appendListModel, checkLinearizable } from "@rhea/linearizability";
 import { RaftMethods, type RaftBatchReplyInit, type SnapshotReplyInit } from "@rhea/proto";
 import type { ConfState, PeerInfo } from "@rhea/raft";
 import { ConsensusChecker } from "../world/consensus-checker.js";

@@ -4,7 +4,7 @@
  */
 import { createClient, type RheaClient } from "@rhea/client";
 import { InvariantError, RheaError, sleep } from "@rhea/common";
-import { TransactionWorkload } from "@rhea/history";
+import { TransactionWorkload } from "@rhea/linearizability";
 import { randomKey } from "../world/clients.js";
 import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import { AcknowledgedKeys } from "./acknowledged-keys.js";

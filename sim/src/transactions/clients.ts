@@ -1,7 +1,7 @@
 /** The client processes of a transaction simulation. Each makes one call at a time, and can be killed during it. */
 import { createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
-import { SNAPSHOT_COMMANDS, TransactionWorkload, type TransactionCommand } from "@rhea/history";
+import { SNAPSHOT_COMMANDS, TransactionWorkload, type TransactionCommand } from "@rhea/linearizability";
 import { regionsOf } from "../merges/merge-context.js";
 import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import type { SmallCluster } from "../world/small-cluster.js";

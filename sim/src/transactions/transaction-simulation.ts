@@ -12,7 +12,7 @@ import {
   TRANSACTION_PROCEDURE,
   VERSION_COMMANDS,
   type TransactionWorkload,
-} from "@rhea/history";
+} from "@rhea/linearizability";
 import { ROW_KINDS, rowPrefixes } from "@rhea/proto";
 import { compileProcedures } from "@rhea/store";
 import { Agents } from "../backups/agents.js";

@@ -1,5 +1,5 @@
 /** `TRANSACTION_SEEDS=100-199` runs other seeds of the simulation. */
-import { RANGE_COMMANDS, SNAPSHOT_COMMANDS, TRANSACTION_COMMANDS, VERSION_COMMANDS } from "@rhea/history";
+import { RANGE_COMMANDS, SNAPSHOT_COMMANDS, TRANSACTION_COMMANDS, VERSION_COMMANDS } from "@rhea/linearizability";
 import { itHolds, itReplays } from "../env-node/testing/worlds.js";
 import { STEP_FAULTS } from "./step-faults.js";
 import { runTransactionSimulation } from "./transaction-simulation.js";

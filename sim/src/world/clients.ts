@@ -16,7 +16,7 @@ import {
   type RegisterResult,
   type SequenceOp,
   type SequenceResult,
-} from "@rhea/history";
+} from "@rhea/linearizability";
 import { createProcessTime, type EventQueue, type SimNet, type SimRandom } from "@rhea/testkit";
 import type { SimContext } from "./context.js";
 import { processEnvironment } from "./process-environment.js";

@@ -7,8 +7,8 @@
  */
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
-import { checkLinearizable, createHistory, registerModel, runRegisterOp } from "@rhea/history";
-import type { History, RegisterOp, RegisterResult } from "@rhea/history";
+import { checkLinearizable, createHistory, registerModel, runRegisterOp } from "@rhea/linearizability";
+import type { History, RegisterOp, RegisterResult } from "@rhea/linearizability";
 import { createProcessTime } from "@rhea/testkit";
 import { randomKey } from "./clients.js";
 import type { SimContext } from "./context.js";

@@ -18,7 +18,7 @@ describe("the simulator's comparison of replicas", () => {
       region.context.overlay.put(`${prefix}a`, Buffer.of(1));
     const command = Command.decode(toBytes(Command, { clientId: Buffer.alloc(16), seq: 1, lowestOutstanding: 1 }));
     const sessions = region.sessions as ReturnType<typeof region.sessions.copy>; // writable, as it is for apply
-    sessions.record(command, Buffer.of(1), { user: 0, featureLevel: 1 }, region.time.timestamp);
+    sessions.record(command, Buffer.of(1), { user: 0, featureLevel: 12 }, region.time.timestamp);
     region.markRecordDirty();
     await cluster.until("replicas differ", compare);
     assert.match(

@@ -1,11 +1,11 @@
 /**
- * A small store simulation whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions
- * split and merge, stores crash and clocks step. After healing, all calls must end, the replicas must be identical, and
- * the history with its final reads must be linearizable.
+ * A small store simulation whose clients mix every command (`Mix` of `@rhea/linearizability`) while leaders change,
+ * regions split and merge, stores crash and clocks step. After healing, all calls must end, the replicas must be
+ * identical, and the history with its final reads must be linearizable.
  */
 import { createClient } from "@rhea/client";
 import { InvariantError, sleep } from "@rhea/common";
-import { MIX_PROCEDURE, Mix } from "@rhea/history";
+import { MIX_PROCEDURE, Mix } from "@rhea/linearizability";
 import { compileProcedures } from "@rhea/store";
 import { createProcessTime } from "@rhea/testkit";
 import { ADMIN_FAULTS } from "./admin-faults.js";

@@ -270,7 +270,7 @@ describe("a peer that cannot go on", () => {
     const encode = (command: CommandInit): Uint8Array => Command.encode(command).finish();
     const take = { kind: CommandKind.CMD_GET_SEQUENCE, key: bytes("s"), step: 1 };
     const commands = [encode(take), encode({ kind: CommandKind.CMD_NONE, key: bytes("s") })];
-    const data = encodeEntry({ timestamp: 1, version: 1, confVer: 1, featureLevel: 1, commands });
+    const data = encodeEntry({ timestamp: 1, version: 1, confVer: 1, featureLevel: 12, commands });
     subject.internal.node?.apply({ data });
     await subject.env.time.settle();
     assert.equal(subject.engine.faults()[0]?.error.code, "VERSION_UNSUPPORTED");

@@ -31,7 +31,7 @@ const region: StoredRegion = {
 region.sessions.record(
   Command.decode(Command.encode({ clientId: Buffer.alloc(16, 7), seq: 1, lowestOutstanding: 1, issuedAt: 1 }).finish()),
   Buffer.from("result"),
-  { featureLevel: 1, user: 0 },
+  { featureLevel: 12, user: 0 },
   0,
 );
 

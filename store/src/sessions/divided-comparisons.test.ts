@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Command, CommandKind } from "@rhea/proto";
 import { RegionSessions } from "./region-sessions.js";
 
-const ORIGIN = { featureLevel: 6, user: 0 };
+const ORIGIN = { featureLevel: 12, user: 0 };
 
 for (const kind of [CommandKind.CMD_COMPARE_AND_PUT_ALL, CommandKind.CMD_COMPARE_AND_WRITE_ALL])
   describe(`a comparison of kind ${kind} that is decided region by region, in a merged region`, () => {

@@ -3,7 +3,7 @@ import { Command, CommandKind, type CommandInit } from "@rhea/proto";
 import { decodeSession } from "../format/session-record.js";
 import { RegionSessions } from "./region-sessions.js";
 
-const ORIGIN = { featureLevel: 6, user: 0 };
+const ORIGIN = { featureLevel: 12, user: 0 };
 const RESULT = Buffer.from("done");
 const [LEFT, RIGHT, ALL] = [
   { start: "", end: "m" },

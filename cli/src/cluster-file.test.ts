@@ -42,6 +42,8 @@ describe("cluster file", () => {
   it("gives way to flags", () => {
     place(at("work"), '{"clusterId": 7, "pd": ["127.0.0.1:7400"]}');
     assert.deepEqual(search({ pd: "a:1, b:2" }).pd, ["a:1", "b:2"]);
+    const { pd, stores } = search({ stores: "a:1" });
+    assert.deepEqual([pd, stores], [[], ["a:1"]]);
     assert.equal(search({ clusterId: 3 }).clusterId, 3);
     place(at("elsewhere"), '{"clusterId": 5, "pd": ["127.0.0.1:7401"]}');
     assert.equal(search({ dataDir: "../../elsewhere/.rhea" }).clusterId, 5);

@@ -21,6 +21,8 @@ export interface FoundCluster extends Omit<Target, "dial" | "timeoutMs"> {
 export interface ClusterSearch {
   /** `--pd`: addresses separated by commas. */
   readonly pd?: string | undefined;
+  /** `--stores`: comma-separated addresses. */
+  readonly stores?: string | undefined;
   /** `--cluster-file`: the path of a cluster.json. */
   readonly clusterFile?: string | undefined;
   /** `--data-dir`: the data directory of an `npm start`. */
@@ -156,7 +158,7 @@ function ancestors(from: string): string[] {
 }
 
 /**
- * Order: `--pd`; `--cluster-file`; `--data-dir`; RHEA_CLUSTER_FILE; RHEA_PD (with RHEA_CLUSTER_ID);
+ * Order: `--pd`; `--stores`; `--cluster-file`; `--data-dir`; RHEA_CLUSTER_FILE; RHEA_PD (with RHEA_CLUSTER_ID);
  * `.rhea/cluster.json` in the working directory, its parents and the project. A given `--cluster-id` wins over any
  * source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when nothing is found,
  * INVALID_CONFIG for a broken file.
@@ -169,6 +171,8 @@ export function findCluster(search: ClusterSearch): FoundCluster {
     ...tls,
   });
   if (search.pd !== undefined) return withId({ pd: splitAddresses(search.pd, "--pd"), stores: [], source: "--pd" });
+  if (search.stores !== undefined)
+    return withId({ pd: [], stores: splitAddresses(search.stores, "--stores"), source: "--stores" });
   if (search.clusterFile !== undefined)
     return withId(readNamedFile(resolve(search.cwd, search.clusterFile), "--cluster-file"));
   if (search.dataDir !== undefined) {

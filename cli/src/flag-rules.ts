@@ -54,7 +54,7 @@ export async function expandPaths(command: Command, cwd: string): Promise<void> 
 
 /** The flags of `rheactl` that were given to choose a cluster or connect to it. */
 function explicitConnectionFlags(program: Command): string[] {
-  const names = ["pd", "cluster-file", "data-dir", "cluster-id", "ca-file", "cert-file", "key-file"];
+  const names = ["pd", "stores", "cluster-file", "data-dir", "cluster-id", "ca-file", "cert-file", "key-file"];
   return program.options
     .filter((option) => names.includes(option.name()) && program.getOptionValue(option.attributeName()) !== undefined)
     .map((option) => `--${option.name()}`);
@@ -72,7 +72,7 @@ export function checkConnectionFlags(program: Command, isClusterFixed: boolean, 
       "INVALID_ARGUMENT",
       `${given.join(", ")} cannot be used here: kubectl rhea connects to the cluster that you name`,
     );
-  const [used, ...unused] = ["--pd", "--cluster-file", "--data-dir"].filter((flag) => given.includes(flag));
+  const [used, ...unused] = ["--pd", "--stores", "--cluster-file", "--data-dir"].filter((flag) => given.includes(flag));
   if (program.args[0] === "offline")
     warn(`${given.join(", ")}: not used, because offline commands connect to no cluster`);
   else if (program.args[0] === "backup" && program.args[1] !== "run")

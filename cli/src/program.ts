@@ -36,6 +36,7 @@ import { addRestoreCommand } from "./restore-program.js";
 
 interface GlobalOptions {
   readonly pd?: string;
+  readonly stores?: string;
   readonly clusterFile?: string;
   readonly dataDir?: string;
   readonly clusterId?: string;
@@ -53,11 +54,11 @@ async function runCommand(
   options: GlobalOptions,
   command: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
-  const { pd, clusterFile, dataDir, caFile, certFile, keyFile, output } = options;
+  const { pd, stores, clusterFile, dataDir, caFile, certFile, keyFile, output } = options;
   const timeoutMs = durationMs(options.timeout, "--timeout", { bare: "ms" });
   const clusterId = optionalNumber(options.clusterId, "--cluster-id");
   const target = async (): Promise<Target> => {
-    const search = { ...cli, pd, clusterFile, dataDir, clusterId, tls: { caFile, certFile, keyFile } };
+    const search = { ...cli, pd, stores, clusterFile, dataDir, clusterId, tls: { caFile, certFile, keyFile } };
     return { ...(cli.target ?? (await import("./cluster-file.js")).findCluster(search)), timeoutMs };
   };
   const open: { client?: RheaClient; admin?: Admin } = {};
@@ -96,6 +97,7 @@ export function buildProgram(cli: CliEnvironment): Command {
       "--pd <addresses>",
       "PD members, host:port[,host:port]; default: RHEA_PD, else the local cluster, whose .rhea is in this folder or above",
     )
+    .option("--stores <addresses>", "stores or embedded nodes that run without PD, host:port[,host:port]")
     .option("--cluster-file <path>", "a cluster.json, as in the Secret NAME-client; default: RHEA_CLUSTER_FILE")
     .option("--data-dir <dir>", "data directory of a local cluster, if it is not found automatically")
     .option("--cluster-id <id>", "expected cluster id; default: any")

@@ -19,7 +19,7 @@ export function withNodeAdvice(error: RheaError, plan: NodePlan, folders: Folder
       ? `delete ${own}, and start this node with replacesStore: ${id}. ` +
         "That restores its replicas from the other nodes, so keep a copy of the folders if most of those are lost too"
       : "this node cannot rejoin without PD: while the other nodes have a quorum, copy the keys to a new cluster, " +
-        'with the program under "Move keys between modes" in the README of @rhea/embedded. Without a quorum, see its "Limits"';
+        'with the program under "Move keys between modes" in the README of @rhea/embedded. Otherwise see its "Handle failures"';
   const message =
     `embed: ${cause}. ` +
     `Check dbPath and raftDataPath, and that their volumes are mounted. If the data are lost, ${remedy}`;

@@ -81,7 +81,7 @@ export function earlierOomKill({ process }: MemberRecord): string | undefined {
 /** Says how the disk is known to be lost; undefined if it is not. */
 export function diskLossOf({ process, initialised, directory }: MemberRecord): string | undefined {
   if (process.kind === "exited" && process.code === EXIT_DISK_LOST) {
-    return `it exited with code ${EXIT_DISK_LOST}: its identity is lost or outdated`;
+    return `it exited with code ${EXIT_DISK_LOST}: its disk is lost, outdated or damaged, as its log says`;
   }
   return initialised && directory === "missing" ? "its directory is gone" : undefined;
 }

@@ -51,6 +51,15 @@ async function startLeader() {
 }
 
 describe("a PD member on a copy of another cluster's data", () => {
+  it("forgets how the original began, so that its backups never replace the original's", async () => {
+    const [time, metadata] = [new VirtualTime(), new MemoryMetadata()];
+    await new Records(metadata).saveBootstrap({ clusterId: 2, restoredFrom: "none" });
+    const pd = createPd({ ...memberOptions(time), copyOf: [2], metadata });
+    await time.advance(1_000);
+    const stored = await new Records(metadata).readBootstrap();
+    assert.deepEqual([stored?.restoredFrom, pd.leading?.restoreGate.state.restoredFrom], ["", ""]);
+  });
+
   it("does not serve if it loses the leadership while it records its own cluster ID", async () => {
     const [time, disk] = [new VirtualTime(), new Map<string, Uint8Array>()];
     await new Records(new MemoryMetadata(disk)).saveBootstrap({ clusterId: 2 });

@@ -8,6 +8,7 @@
  */
 import { RheaError, sleep, type Environment, type RpcServer, type TimerHandle, type Caller } from "@rhea/common";
 import {
+  DRILL_MARK,
   PdMethods,
   RevocationList,
   type AllocIdRequest,
@@ -473,11 +474,14 @@ class PdMember implements Pd {
       const guests = await records.guests();
       const loss = this.#initialLoss(loaded);
       if (loss !== undefined) await records.saveLoss(loss);
-      const persisted = loss === undefined ? loaded : { ...loaded, loss };
+      let persisted = loss === undefined ? loaded : { ...loaded, loss };
       if (leaderEpoch !== this.#leaderEpoch) return;
       const recorded = persisted.bootstrap?.clusterId ?? clusterId;
       if (persisted.bootstrap !== undefined && copyOf.includes(recorded)) {
-        await records.saveBootstrap({ ...persisted.bootstrap, clusterId });
+        // With the original's beginnings, the copy's backups would pass for those of its successor.
+        const restoredFrom = persisted.bootstrap.restoredFrom === DRILL_MARK ? DRILL_MARK : "";
+        persisted = { ...persisted, bootstrap: { ...persisted.bootstrap, clusterId, restoredFrom } };
+        await records.saveBootstrap({ ...persisted.bootstrap });
         logger.log("info", "this copy of a cluster is now a separate cluster", { clusterId, copyOf: recorded });
         if (leaderEpoch !== this.#leaderEpoch) return;
       } else if (recorded !== clusterId) {

@@ -179,7 +179,9 @@ async function images(files) {
   const chart = join(scratch, "before.tgz");
   await step(`chart of ${UPGRADE_FROM}`, ["git", "archive", `--output=${chart}`, `${UPGRADE_FROM}:charts`, "rhea"]);
   const before = await buildAndLoad("before", ["--rev", UPGRADE_FROM]);
-  return { ...current, RHEA_PREVIOUS_IMAGE: before.image, RHEA_PREVIOUS_CHART: chart };
+  const build = join(scratch, "before");
+  await step(`client of ${UPGRADE_FROM}`, [process.execPath, "images/check-out.mjs", UPGRADE_FROM, build]);
+  return { ...current, RHEA_PREVIOUS_IMAGE: before.image, RHEA_PREVIOUS_CHART: chart, RHEA_PREVIOUS_BUILD: build };
 }
 
 /** @typedef {{ title: string, passed: number, failed: number, skipped: number, ms: number, notes: { what: string, value: string }[] }} Result */

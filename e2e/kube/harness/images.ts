@@ -1,4 +1,6 @@
 /** The images that the runner has loaded. */
+import { pathToFileURL } from "node:url";
+import type { connect } from "@rhea/client/env-node";
 import { note } from "./notes.js";
 
 function variable(name: string): string {
@@ -28,6 +30,12 @@ export function previousImage(context: Mocha.Context): string {
 /** The path of the previous release's chart. Skips as {@link previousImage} does. */
 export function previousChart(context: Mocha.Context): string {
   return variableOrSkip(context, "RHEA_PREVIOUS_CHART");
+}
+
+/** The `connect` of the previous release's client. Skips as {@link previousImage} does. */
+export async function previousConnect(context: Mocha.Context): Promise<typeof connect> {
+  const entry = pathToFileURL(`${variableOrSkip(context, "RHEA_PREVIOUS_BUILD")}/client/dist/env-node/index.js`);
+  return ((await import(entry.href)) as { connect: typeof connect }).connect;
 }
 
 /** An image that nobody has, so that it can never be pulled. */

@@ -38,7 +38,7 @@ export {
   startOperatorKiller,
   useSecondOperator,
 } from "./operator.js";
-export { brokenImage, image, previousChart, previousImage } from "./images.js";
+export { brokenImage, image, previousChart, previousConnect, previousImage } from "./images.js";
 export { enforcePlatformAdmission, FIRST_UID, limitCertificates, requireLabel, SIDECAR } from "./admission.js";
 export { startCertManager, type CertManager } from "./cert-manager.js";
 export { certificateIn, endOverlap, secretTexts, untilServed } from "./certificates.js";

@@ -189,8 +189,8 @@ export class RheaClusterHandle {
   }
 
   /** Connects a client, with TLS as an application would have it. Closed with the lane. */
-  async connect(options: Partial<ConnectOptions> = {}): Promise<RheaClient> {
-    const client = await connect({ pd: [this.pdAddress], ...(await this.#access()), ...options });
+  async connect(options: Partial<ConnectOptions> = {}, connectWith = connect): Promise<RheaClient> {
+    const client = await connectWith({ pd: [this.pdAddress], ...(await this.#access()), ...options });
     this.#clients.push(client);
     return client;
   }

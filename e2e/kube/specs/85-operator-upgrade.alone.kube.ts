@@ -1,4 +1,4 @@
-/** A cluster created by the previous release's chart, operator and image is upgraded under load. */
+/** A cluster created by the previous release's chart, operator and image is upgraded under the load of its client. */
 import assert from "node:assert/strict";
 import { resource } from "../../harness/local-cluster.js";
 import {
@@ -6,6 +6,7 @@ import {
   installOperator,
   note,
   previousChart,
+  previousConnect,
   previousImage,
   startLoad,
   until,
@@ -39,14 +40,14 @@ describe("operator upgrade", () => {
     if (this.currentTest?.state === "failed") await installOperator();
   });
 
-  it("the previous release creates a cluster with its default image", async () => {
+  it("the previous release creates a cluster with its default image", async function () {
     await installOperator({}, previous);
     await demo.apply(spec);
     await demo.untilReady(120_000);
     assert.deepEqual(await images(), [previous.image]);
     await lane.apply(resource("RheaKeyspace", "orders", { clusterName: "demo" }));
     certificate = await keyspaceCertificate();
-    load = await startLoad(await demo.connect(), { writers: 2, pauseMs: 50 });
+    load = await startLoad(await demo.connect({}, await previousConnect(this)), { writers: 2, pauseMs: 50 });
   });
 
   it("the new operator protects the claims and CRDs from pruning and restarts nothing", async () => {

@@ -12,8 +12,11 @@ function read(path: string): string | undefined {
   }
 }
 
-/** CPU time that a process has used, user and system, in microseconds; undefined where it is not known. */
-export function cpuMicroseconds(pid: number): number | undefined {
+/**
+ * CPU time that a process has used, user and system, in microseconds; undefined where it is not known. `PID/task/TID`
+ * names a thread.
+ */
+export function cpuMicroseconds(pid: number | string): number | undefined {
   const stat = read(`/proc/${pid}/stat`);
   if (stat === undefined) return undefined;
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the name may hold blanks
@@ -34,7 +37,7 @@ export function residentBytes(pid: number, part: keyof typeof RESIDENT_FIELDS = 
 
 /** Measures the CPU time that processes use while `run` runs, in microseconds each. */
 export async function withCpu<T>(
-  pids: ReadonlyMap<string, number>,
+  pids: ReadonlyMap<string, number | string>,
   run: () => Promise<T>,
 ): Promise<{ result: T; used: ReadonlyMap<string, number> }> {
   const before = new Map([...pids].map(([name, pid]) => [name, cpuMicroseconds(pid)]));

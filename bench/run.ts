@@ -18,6 +18,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   "slow-store": () => import("./slow-store.js"),
   locks: () => import("./locks.js"),
   scale: () => import("./scale.js"),
+  scrub: () => import("./scrub.js"),
   scan: () => import("./scan.js"),
   age: () => import("./age.js"),
   transactions: () => import("./transactions.js"),

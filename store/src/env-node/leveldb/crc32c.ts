@@ -25,11 +25,12 @@ export function maskedCrc32c(bytes: Uint8Array, start: number, end: number): num
   let crc = -1;
   let at = start;
   for (; at + STRIDE <= end; at += STRIDE) {
+    // The first word comes last, so that the others need not wait for the previous round.
     crc =
-      ofWord(crc ^ words.getInt32(at, true), 3072) ^
-      ofWord(words.getInt32(at + 4, true), 2048) ^
+      ofWord(words.getInt32(at + 12, true), 0) ^
       ofWord(words.getInt32(at + 8, true), 1024) ^
-      ofWord(words.getInt32(at + 12, true), 0);
+      ofWord(words.getInt32(at + 4, true), 2048) ^
+      ofWord(crc ^ words.getInt32(at, true), 3072);
   }
   for (; at < end; at++) crc = (TABLE[(crc ^ words.getUint8(at)) & 255] ?? 0) ^ (crc >>> 8);
   crc = ~crc;

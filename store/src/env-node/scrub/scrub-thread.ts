@@ -49,7 +49,7 @@ export class ScrubThread {
     const workerData: ScrubWorkerData = { directory, bytesPerSecond: options.bytesPerSecond, maxHeldTables };
     // Without the application's flags and NODE_OPTIONS, which may preload its modules.
     const isolated = { execArgv: [], env: {}, resourceLimits: { maxYoungGenerationSizeMb: 3 } };
-    this.#worker = new Worker(WORKER_SOURCE, { eval: true, workerData, ...isolated })
+    this.#worker = new Worker(WORKER_SOURCE, { name: "scrubber", eval: true, workerData, ...isolated })
       .on("message", (report: ScrubReport) => this.#onReport(report))
       .on("error", (error: Error) => this.#fail(this.#cannotVerify(error.message)))
       .on("exit", () => {

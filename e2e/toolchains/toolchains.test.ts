@@ -32,8 +32,11 @@ describe("the packed libraries in an application (skipped if no registry answers
     const [ADDRESS] = await freeAddresses(1);
     const env = { ...process.env, NODE_OPTIONS: "", NO_COLOR: "1", ADDRESS, FOLDER: at(`data-${++runs}`) };
     return new Promise<{ failed: boolean; said: string }>((resolve) => {
-      execFile(program, args, { cwd: at(folder), env, timeout: 300_000 }, (error, stdout, stderr) =>
-        resolve({ failed: error !== null, said: stdout + stderr }),
+      execFile(
+        program,
+        args,
+        { cwd: at(folder), env, timeout: 300_000, killSignal: "SIGKILL" },
+        (error, stdout, stderr) => resolve({ failed: error !== null, said: stdout + stderr }),
       );
     });
   }

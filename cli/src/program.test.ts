@@ -435,6 +435,7 @@ describe("rheactl", () => {
       clusterId: 1,
       bootstrapped: true,
       bootstrappedAt: 0,
+      awaitsStores: false,
       featureLevel: 12,
       members: [],
       version: "0.1.0",

@@ -1821,6 +1821,7 @@ export interface ClusterInfoResponse {
   restoredFrom: string;
   primaryCheck: PrimaryCheck;
   bootstrappedAt: number;
+  awaitsStores: boolean;
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -1835,6 +1836,7 @@ export interface ClusterInfoResponseInit {
   readonly restoredFrom?: string | undefined;
   readonly primaryCheck?: PrimaryCheck | undefined;
   readonly bootstrappedAt?: number | undefined;
+  readonly awaitsStores?: boolean | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
 export declare const PrimaryCheck: {
@@ -2365,6 +2367,7 @@ export interface StoreStats {
   pressure: StorePressure | null;
   keyspaces: KeyspaceUsage[];
   avoidsLeaders: boolean;
+  reserveSize: number;
 }
 export interface StoreStatsInit {
   readonly storeId?: number | undefined;
@@ -2399,6 +2402,7 @@ export interface StoreStatsInit {
   readonly pressure?: StorePressureInit | null | undefined;
   readonly keyspaces?: readonly KeyspaceUsageInit[] | undefined;
   readonly avoidsLeaders?: boolean | undefined;
+  readonly reserveSize?: number | undefined;
 }
 export declare const StoreStats: MessageCodec<StoreStats, StoreStatsInit>;
 export interface StoreLatency {

@@ -3261,6 +3261,7 @@ function readClusterInfoResponse(r) {
   let $restoredFrom = "";
   let $primaryCheck = 0;
   let $bootstrappedAt = 0;
+  let $awaitsStores = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3276,12 +3277,13 @@ function readClusterInfoResponse(r) {
       case 170: $restoredFrom = r.stringVerify(); break;
       case 176: $primaryCheck = r.int32(); break;
       case 184: $bootstrappedAt = r.uint64(); break;
+      case 192: $awaitsStores = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt };
+  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt, awaitsStores: $awaitsStores };
 }
-function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt }, w = new Writer()) {
+function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt, awaitsStores: $awaitsStores }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bootstrapped != null && $bootstrapped !== false) w.uint32(16).bool($bootstrapped);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(24).uint32($featureLevel);
@@ -3294,6 +3296,7 @@ function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootst
   if ($restoredFrom != null && $restoredFrom !== "") w.uint32(170).string($restoredFrom);
   if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(176).int32($primaryCheck);
   if ($bootstrappedAt != null && $bootstrappedAt !== 0) w.uint32(184).uint64($bootstrappedAt);
+  if ($awaitsStores != null && $awaitsStores !== false) w.uint32(192).bool($awaitsStores);
   return w;
 }
 export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (bytes) => readClusterInfoResponse(readerOf(bytes)) };
@@ -4320,6 +4323,7 @@ function readStoreStats(r) {
   let $pressure = null;
   let $keyspaces = [];
   let $avoidsLeaders = false;
+  let $reserveSize = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4355,12 +4359,13 @@ function readStoreStats(r) {
       case 242: { const end = r.enter(); $pressure = readStorePressure(r); r.leave(end); break; }
       case 250: { const end = r.enter(); $keyspaces.push(readKeyspaceUsage(r)); r.leave(end); break; }
       case 256: $avoidsLeaders = r.bool(); break;
+      case 264: $reserveSize = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces, avoidsLeaders: $avoidsLeaders };
+  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces, avoidsLeaders: $avoidsLeaders, reserveSize: $reserveSize };
 }
-function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces, avoidsLeaders: $avoidsLeaders }, w = new Writer()) {
+function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces, avoidsLeaders: $avoidsLeaders, reserveSize: $reserveSize }, w = new Writer()) {
   if ($storeId != null && $storeId !== 0) w.uint32(8).uint64($storeId);
   if ($capacity != null && $capacity !== 0) w.uint32(16).uint64($capacity);
   if ($available != null && $available !== 0) w.uint32(24).uint64($available);
@@ -4393,6 +4398,7 @@ function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $a
   if ($pressure != null) writeStorePressure($pressure, w.uint32(242).fork()).ldelim();
   if ($keyspaces != null) for (let i = 0; i < $keyspaces.length; i++) writeKeyspaceUsage($keyspaces[i], w.uint32(250).fork()).ldelim();
   if ($avoidsLeaders != null && $avoidsLeaders !== false) w.uint32(256).bool($avoidsLeaders);
+  if ($reserveSize != null && $reserveSize !== 0) w.uint32(264).uint64($reserveSize);
   return w;
 }
 export const StoreStats = { encode: writeStoreStats, decode: (bytes) => readStoreStats(readerOf(bytes)) };

@@ -12,6 +12,7 @@ describe("view of PD", () => {
           clusterId: 1,
           bootstrapped: true,
           bootstrappedAt: 0,
+          awaitsStores: false,
           featureLevel: 12,
           members: [],
           config: null,

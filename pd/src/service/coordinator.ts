@@ -151,6 +151,13 @@ export class Coordinator {
     return this.#options.clock.monotonicMs();
   }
 
+  /** Whether stores may still be reconnecting, because this leader has only just taken over. */
+  awaitsStores(): boolean {
+    const { stores, settings } = this.cluster;
+    if (this.nowMs() - this.leadingSinceMs > settings.disconnectedAfterMs) return false;
+    return this.loss.isLost || stores.all().some(({ lifecycle, stats }) => lifecycle !== "tombstone" && !stats);
+  }
+
   /** The active feature level, which all stores and members support. It never decreases. */
   featureLevel(): number {
     return this.#level.activeLevel;

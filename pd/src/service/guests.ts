@@ -183,15 +183,8 @@ function requireStopped({ clusterId, coordinator, problem }: Guest): void {
     new RheaError("OPERATION_REFUSED", `cluster ${clusterId} ${why}, or force the removal`);
   const connected = coordinator === undefined ? 0 : connectedStores(coordinator);
   if (connected > 0) throw refuse(`has ${connected} stores that are running: stop them first`);
-  if (coordinator === undefined ? problem === "" : awaitsStores(coordinator))
+  if (coordinator === undefined ? problem === "" : coordinator.awaitsStores())
     throw refuse("may be running, since its stores have had no time to find PD's leader: try again in a minute");
-}
-
-/** Whether the guest's stores may still be reconnecting, because this leader has only just taken over. */
-function awaitsStores(coordinator: Coordinator): boolean {
-  const { cluster, loss, leadingSinceMs } = coordinator;
-  if (coordinator.nowMs() - leadingSinceMs > cluster.settings.disconnectedAfterMs) return false;
-  return loss.isLost || cluster.stores.all().some(({ lifecycle, stats }) => lifecycle !== "tombstone" && !stats);
 }
 
 function connectedStores({ loss, sessions }: Coordinator): number {

@@ -426,6 +426,7 @@ class PdMember implements Pd {
       hostClusterId: coordinator === this.#leading ? 0 : this.#options.clusterId,
       bootstrapped: coordinator.isBootstrapped,
       bootstrappedAt: coordinator.bootstrappedAtMs,
+      awaitsStores: coordinator.awaitsStores(),
       featureLevel: coordinator.featureLevel(),
       members: coordinator.members.list(),
       config: configFor(coordinator, caller),

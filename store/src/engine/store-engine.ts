@@ -267,6 +267,10 @@ export class StoreEngineCore implements StoreEngine {
     return this.#tasks.busyReasons();
   }
 
+  get reserveBytes(): number {
+    return this.#parts.limits.reserveBytes;
+  }
+
   /** Sums over all regions since the start, also those that have left. They never fall. */
   totals(): LoadCounts {
     return this.#table.totals();

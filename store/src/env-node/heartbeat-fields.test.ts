@@ -285,8 +285,8 @@ for (const kind of ["leveldb", "memory"] as const) {
     });
 
     it("isBusy: short of disk space", async () => {
-      const { isBusy, busyReasons = [] } = await (await start({ reserveBytes: 2 ** 52 })).measure();
-      assert.deepEqual([isBusy, busyReasons.includes("disk_space")], [true, true]);
+      const { isBusy, busyReasons = [], reserveSize } = await (await start({ reserveBytes: 2 ** 52 })).measure();
+      assert.deepEqual([isBusy, busyReasons.includes("disk_space"), reserveSize], [true, true, 2 ** 52]);
     });
 
     it("isBusy: the engine was behind for a moment between two heartbeats", async () => {

@@ -40,6 +40,7 @@ export function createStoreMeasure(options: {
       storeId: engine.storeId,
       capacity: space.totalBytes,
       available: space.freeBytes,
+      reserveSize: engine.reserveBytes,
       regionCount: engine.regions().length,
       leaderRegionCount: host.leaders,
       sendingSnapCount: host.sendingSnapshots,

@@ -16,11 +16,12 @@ export interface WireError {
   readonly retryAfterMs: number;
   readonly maybeApplied: boolean;
   readonly issueAt: number;
+  readonly rememberedMs: number;
 }
 
 /** Makes the message from code, message and the details that have a field; the cause is omitted. */
 export function errorToWire(error: RheaError): WireError {
-  const { currentRegions, issueAt, leader, maybeApplied, regionId, retryAfterMs } = error.details;
+  const { currentRegions, issueAt, leader, maybeApplied, regionId, rememberedMs, retryAfterMs } = error.details;
   return {
     code: error.code,
     message: error.message,
@@ -31,6 +32,7 @@ export function errorToWire(error: RheaError): WireError {
     retryAfterMs: retryAfterMs ?? 0,
     maybeApplied: maybeApplied ?? false,
     issueAt: issueAt ?? 0,
+    rememberedMs: rememberedMs ?? 0,
   };
 }
 
@@ -51,7 +53,7 @@ export function errorFromWire(error: WireError): RheaError {
         }),
     ...(error.retryAfterMs === 0 ? {} : { retryAfterMs: error.retryAfterMs }),
     ...(error.maybeApplied ? { maybeApplied: true } : {}),
-    ...(error.issueAt === 0 ? {} : { issueAt: error.issueAt }),
+    ...(error.issueAt === 0 ? {} : { issueAt: error.issueAt, rememberedMs: error.rememberedMs }),
   };
   if (!isErrorCode(error.code)) return new RheaError("INTERNAL", `${error.code}: ${error.message}`, { details });
   return new RheaError(error.code, error.message, { details });

@@ -240,6 +240,11 @@ export interface ErrorDetails {
    * For SESSION_EXPIRED: the attempt was refused only for its issue time, and can be retried with this one. Unix ms.
    */
   readonly issueAt?: number;
+  /**
+   * With `issueAt`: the region has forgotten no session for at least this long. No attempt of a younger call can have
+   * been applied and forgotten.
+   */
+  readonly rememberedMs?: number;
   /** File and byte offset, for CORRUPTION. */
   readonly file?: string;
   readonly offset?: number;

@@ -250,6 +250,7 @@ export interface Error {
   retryAfterMs: number;
   maybeApplied: boolean;
   issueAt: number;
+  rememberedMs: number;
 }
 export interface ErrorInit {
   readonly code?: string | undefined;
@@ -261,6 +262,7 @@ export interface ErrorInit {
   readonly retryAfterMs?: number | undefined;
   readonly maybeApplied?: boolean | undefined;
   readonly issueAt?: number | undefined;
+  readonly rememberedMs?: number | undefined;
 }
 export declare const Error: MessageCodec<Error, ErrorInit>;
 export interface KeyspaceSettings {
@@ -966,6 +968,7 @@ export interface Command {
   handler: string;
   idempotency: Idempotency | null;
   clearTtl: boolean;
+  seqs: number[];
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -993,6 +996,7 @@ export interface CommandInit {
   readonly handler?: string | undefined;
   readonly idempotency?: IdempotencyInit | null | undefined;
   readonly clearTtl?: boolean | undefined;
+  readonly seqs?: readonly number[] | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
 export interface Idempotency {
@@ -1567,6 +1571,8 @@ export interface ReadResult {
   lastKey: Uint8Array | null;
   stamps: ReadStamp[];
   valueSizes: number[];
+  revisions: number[];
+  ttlsMs: number[];
   leaderStoreId: number;
   membersChanged: boolean;
   slowCause: string;
@@ -1584,6 +1590,8 @@ export interface ReadResultInit {
   readonly lastKey?: Uint8Array | null | undefined;
   readonly stamps?: readonly ReadStampInit[] | undefined;
   readonly valueSizes?: readonly number[] | undefined;
+  readonly revisions?: readonly number[] | undefined;
+  readonly ttlsMs?: readonly number[] | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly membersChanged?: boolean | undefined;
   readonly slowCause?: string | undefined;

@@ -471,6 +471,7 @@ function readError(r) {
   let $retryAfterMs = 0;
   let $maybeApplied = false;
   let $issueAt = 0;
+  let $rememberedMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -483,12 +484,13 @@ function readError(r) {
       case 56: $retryAfterMs = r.uint32(); break;
       case 64: $maybeApplied = r.bool(); break;
       case 72: $issueAt = r.uint64(); break;
+      case 80: $rememberedMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt };
+  return { code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt, rememberedMs: $rememberedMs };
 }
-function writeError({ code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt }, w = new Writer()) {
+function writeError({ code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt, rememberedMs: $rememberedMs }, w = new Writer()) {
   if ($code != null && $code !== "") w.uint32(10).string($code);
   if ($message != null && $message !== "") w.uint32(18).string($message);
   if ($regionId != null && $regionId !== 0) w.uint32(24).uint64($regionId);
@@ -498,6 +500,7 @@ function writeError({ code: $code, message: $message, regionId: $regionId, curre
   if ($retryAfterMs != null && $retryAfterMs !== 0) w.uint32(56).uint32($retryAfterMs);
   if ($maybeApplied != null && $maybeApplied !== false) w.uint32(64).bool($maybeApplied);
   if ($issueAt != null && $issueAt !== 0) w.uint32(72).uint64($issueAt);
+  if ($rememberedMs != null && $rememberedMs !== 0) w.uint32(80).uint64($rememberedMs);
   return w;
 }
 export const Error = { encode: writeError, decode: (bytes) => readError(readerOf(bytes)) };
@@ -1657,6 +1660,7 @@ function readCommand(r) {
   let $handler = "";
   let $idempotency = null;
   let $clearTtl = false;
+  let $seqs = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1685,12 +1689,14 @@ function readCommand(r) {
       case 210: $handler = r.stringVerify(); break;
       case 322: { const end = r.enter(); $idempotency = readIdempotency(r); r.leave(end); break; }
       case 328: $clearTtl = r.bool(); break;
+      case 336: $seqs.push(r.uint64()); break;
+      case 338: { const end = r.enter(); while (r.pos < r.len) $seqs.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl, seqs: $seqs };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl, seqs: $seqs }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1716,6 +1722,7 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($handler != null && $handler !== "") w.uint32(210).string($handler);
   if ($idempotency != null) writeIdempotency($idempotency, w.uint32(322).fork()).ldelim();
   if ($clearTtl != null && $clearTtl !== false) w.uint32(328).bool($clearTtl);
+  if ($seqs != null && $seqs.length > 0) { w.uint32(338).fork(); for (const v of $seqs) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
@@ -2764,6 +2771,8 @@ function readReadResult(r) {
   let $leaderStoreId = 0;
   let $membersChanged = false;
   let $slowCause = "";
+  let $revisions = [];
+  let $ttlsMs = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2783,12 +2792,16 @@ function readReadResult(r) {
       case 128: $leaderStoreId = r.uint64(); break;
       case 136: $membersChanged = r.bool(); break;
       case 146: $slowCause = r.stringVerify(); break;
+      case 152: $revisions.push(r.uint64()); break;
+      case 154: { const end = r.enter(); while (r.pos < r.len) $revisions.push(r.uint64()); r.leave(end); break; }
+      case 160: $ttlsMs.push(r.uint64()); break;
+      case 162: { const end = r.enter(); while (r.pos < r.len) $ttlsMs.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, stamps: $stamps, valueSizes: $valueSizes, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause };
+  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, stamps: $stamps, valueSizes: $valueSizes, revisions: $revisions, ttlsMs: $ttlsMs, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause };
 }
-function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, stamps: $stamps, valueSizes: $valueSizes, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause }, w = new Writer()) {
+function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, stamps: $stamps, valueSizes: $valueSizes, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause, revisions: $revisions, ttlsMs: $ttlsMs }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($exists != null && $exists !== false) w.uint32(16).bool($exists);
   if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(26).fork()).ldelim();
@@ -2804,6 +2817,8 @@ function writeReadResult({ value: $value, exists: $exists, entries: $entries, mo
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(128).uint64($leaderStoreId);
   if ($membersChanged != null && $membersChanged !== false) w.uint32(136).bool($membersChanged);
   if ($slowCause != null && $slowCause !== "") w.uint32(146).string($slowCause);
+  if ($revisions != null && $revisions.length > 0) { w.uint32(154).fork(); for (const v of $revisions) w.uint64(v); w.ldelim(); }
+  if ($ttlsMs != null && $ttlsMs.length > 0) { w.uint32(162).fork(); for (const v of $ttlsMs) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const ReadResult = { encode: writeReadResult, decode: (bytes) => readReadResult(readerOf(bytes)) };

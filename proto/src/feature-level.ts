@@ -22,6 +22,8 @@ export const RESTORE_CHECK_LEVEL = 13;
 export const FORMER_REVISION_LEVEL = 13;
 /** An update keeps its key's TTL, and a put with `must_exist` creates no key. */
 export const KEPT_TTLS_LEVEL = 13;
+/** A pack of puts may list their seqs, and a pack of gets may ask for revisions. */
+export const LISTED_PACKS_LEVEL = 13;
 
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored

@@ -51,7 +51,7 @@ export {
   maxKeysOf,
   PACK_LIMITS,
 } from "./limits.js";
-export { callsIn, getsOf, idInPack, isPackOfGets, isPackOfPuts, putsOf } from "./packs.js";
+export { callsIn, getsOf, idInPack, isPackOfGets, isPackOfPuts, putsOf, seqInPack } from "./packs.js";
 export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./legacy/logged-command.js";
 export { RAFT_TYPES } from "./raft-types.js";

@@ -11,12 +11,23 @@ export const isPackOfGets = ({ kind }: Read): boolean => kind === ReadKind.READ_
 /** How many calls a command stands for. */
 export const callsIn = (command: Command): number => (isPackOfPuts(command) ? command.entries.length : 1);
 
+export const seqInPack = ({ seq, seqs }: Command, at: number): number => seqs[at] ?? seq + at;
+
 export function putsOf(pack: Command): Command[] {
   const kind = CommandKind.CMD_PUT;
-  return pack.entries.map(({ key, value }, at) => ({ ...pack, kind, seq: pack.seq + at, key, value, entries: [] }));
+  return pack.entries.map(({ key, value }, at) => ({
+    ...pack,
+    kind,
+    seq: seqInPack(pack, at),
+    key,
+    value,
+    entries: [],
+    seqs: [],
+  }));
 }
 
 export function getsOf(pack: Read): Read[] {
+  if (pack.withRevisions) return pack.keys.map((key) => ({ ...pack, kind: ReadKind.READ_MULTI_GET, key, keys: [key] }));
   return pack.keys.map((key) => ({ ...pack, kind: ReadKind.READ_GET, key, keys: [] }));
 }
 

@@ -109,6 +109,23 @@ describe("what a region remembers of its clients", () => {
     assert.equal((await execute(subject, { ...exchange(subject, 1), issuedAt: details.issueAt })).value, null);
   });
 
+  it("says for how long it has forgotten nothing, which a restart and an expiry reset", async () => {
+    let subject = await openAtLevel(FEATURE_LEVEL);
+    const rememberedMs = async (): Promise<number | undefined> =>
+      (await refused(execute(subject, { ...exchange(subject, 9), issuedAt: 2 ** 50 }), "SESSION_EXPIRED")).details
+        .rememberedMs;
+    await execute(subject, exchange(subject, 1));
+    await subject.env.time.advance(5_000);
+    assert.equal(await rememberedMs(), 5_000);
+    subject = await restart(subject);
+    await subject.env.time.advance(3_000);
+    await execute(subject, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: 60_000 });
+    assert.equal(await rememberedMs(), 3_000);
+    await execute(subject, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: 1 });
+    await subject.env.time.advance(700);
+    assert.equal(await rememberedMs(), 700);
+  });
+
   it("ages while its leader is busy: the time that entries take on their way counts", () => {
     let nowMs = 0;
     const time = new RegionTime({ monotonicMs: () => nowMs, wallMs: () => 0 }, 1_000);

@@ -95,7 +95,9 @@ function timeToIssueAt({ sessions, context }: RegionView, user: number): number 
   return Math.max(sessions.watermark(user), Math.floor(context.env.clock.wallMs()));
 }
 
-function expired({ regionId }: RegionView, { seq }: Command, why: string, issueAt?: number): RheaError {
-  const details = { regionId, maybeApplied: true, ...(issueAt === undefined ? {} : { issueAt }) };
+function expired(region: RegionView, { seq }: Command, why: string, issueAt?: number): RheaError {
+  const { regionId } = region;
+  const correction = issueAt === undefined ? {} : { issueAt, rememberedMs: region.rememberedMs() };
+  const details = { regionId, maybeApplied: true, ...correction };
   return new RheaError("SESSION_EXPIRED", `region ${regionId}: command ${seq} ${why}`, { details });
 }

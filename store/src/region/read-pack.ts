@@ -1,6 +1,6 @@
 /** Reads a pack of gets in one step, in the usual case that each would be answered at once. */
 import type { ReadResultInit } from "@rhea/proto";
-import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
+import { decodeEnvelope, expiryOf, revisionOf } from "../format/value-envelope.js";
 import { ownKey } from "./read-rows.js";
 import type { PendingRead } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
@@ -18,6 +18,7 @@ export function readPack(
   const nowMs = Math.max(region.time.now(), region.time.timestamp);
   const values: Buffer[] = [];
   const valueSizes: number[] = [];
+  const versions = read.withRevisions ? { revisions: [] as number[], ttlsMs: [] as number[] } : undefined;
   let [bytes, keyBytes] = [0, 0];
   for (const key of read.keys) ownKey(region, key);
   for (const key of engineKeys) {
@@ -25,12 +26,15 @@ export function readPack(
     hotRanges.note(region, key, envelope?.length ?? 0);
     const value = envelope && decodeEnvelope(key, envelope);
     valueSizes.push(value === undefined ? 0 : value.length + 1);
-    if (envelope === undefined || value === undefined) continue;
-    if ((bytes += value.length) > MAX_BYTES || expiryOf(envelope) <= nowMs) return undefined;
+    const expiresAt = envelope === undefined ? Infinity : expiryOf(envelope);
+    versions?.revisions.push(envelope === undefined ? 0 : revisionOf(envelope));
+    versions?.ttlsMs.push(expiresAt === Infinity ? 0 : expiresAt - nowMs);
+    if (value === undefined) continue;
+    if ((bytes += value.length) > MAX_BYTES || expiresAt <= nowMs) return undefined;
     keyBytes += key.length - 1;
     values.push(value);
   }
   sink.onValuesRead?.(bytes);
   region.load.read(engineKeys.length, keyBytes + bytes);
-  return { value: Buffer.concat(values, bytes), valueSizes };
+  return { value: Buffer.concat(values, bytes), valueSizes, revisions: versions?.revisions, ttlsMs: versions?.ttlsMs };
 }

@@ -186,6 +186,8 @@ export class Region implements RegionView, OverlayParticipant {
   readonly #clockAdvance: SharedProposal;
   #replicated: ReplicatedState;
   #local: LocalState;
+  /** When this peer last saw a session go, or took over a state whose past it does not know. Monotonic ms. */
+  #forgotAtMs: number;
 
   constructor(context: RegionContext, stored: StoredRegion) {
     const { record, applied } = stored;
@@ -202,7 +204,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.changedKeys = new ChangedKeys(context.trackingBudget);
     this.#clockAdvance = new SharedProposal(this.proposals);
     this.renewals = { plain: new SharedProposal(this.proposals), withPrevious: new SharedProposal(this.proposals) };
-    this.membersSinceMs = context.env.clock.monotonicMs();
+    this.membersSinceMs = this.#forgotAtMs = context.env.clock.monotonicMs();
   }
 
   #localStateOf({ record, applied }: StoredRegion): LocalState {
@@ -323,6 +325,16 @@ export class Region implements RegionView, OverlayParticipant {
     throw notServedError(this);
   }
 
+  /** For how long the region has forgotten no session, at least. */
+  rememberedMs(): number {
+    this.#noteForgetting();
+    return Math.floor(this.context.env.clock.monotonicMs() - this.#forgotAtMs);
+  }
+
+  #noteForgetting(): void {
+    if (this.#replicated.sessions.takeHasForgotten()) this.#forgotAtMs = this.context.env.clock.monotonicMs();
+  }
+
   /** Advances region time with a no-op entry, or joins one in flight, whose timestamp may be older. */
   advanceClock(): Promise<void> {
     return this.#clockAdvance.run({ kind: CommandKind.CMD_NOOP });
@@ -340,6 +352,7 @@ export class Region implements RegionView, OverlayParticipant {
       throw new InvariantError(`region ${this.regionId}: entry ${index} after applied ${state.appliedIndex}`);
     }
     change?.(state);
+    this.#noteForgetting();
     if (term !== state.appliedTerm) this.proposals.resume();
     state.appliedIndex = index;
     state.appliedTerm = term;
@@ -380,6 +393,7 @@ export class Region implements RegionView, OverlayParticipant {
     const { applied } = stored;
     this.watchWaits.wakeAll();
     this.#replicated = new ReplicatedState(this, stored);
+    this.#forgotAtMs = this.context.env.clock.monotonicMs();
     this.#local = this.#localStateOf(stored);
     this.unfinished = unfinishedIn(stored);
     this.size.reset({ bytes: applied.approximateSize, keys: applied.approximateKeys }, true);

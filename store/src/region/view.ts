@@ -93,6 +93,7 @@ export interface RegionView extends RangeHolder {
   readonly watchWaits: WatchWaits;
   readonly renewals: { readonly plain: SharedProposal; readonly withPrevious: SharedProposal };
   readonly sessions: ReadonlySessions;
+  rememberedMs(): number;
   advanceClock(): Promise<void>;
   requireNode(): RaftNode;
   reportFault(error: RheaError): void;

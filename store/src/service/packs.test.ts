@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind, CommandResult, FEATURE_LEVEL, KvRequests, ReadKind, toBytes } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  CommandResult,
+  FEATURE_LEVEL,
+  KvRequests,
+  MIN_LEVEL,
+  ReadKind,
+  toBytes,
+} from "@rhea/proto";
 import type { CommandInit, KvOperationInit, KvResponsesInit, KvResultInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import { FlushQueue } from "../base/flush-queue.js";
@@ -13,20 +22,22 @@ const puts = (keys: readonly string[], more: CommandInit = {}): KvOperationInit 
   const entries = keys.map((key) => ({ key: bytes(key), value: bytes("v") }));
   return { command: toBytes(Command, { kind: CommandKind.CMD_PUT_EACH, ...SESSION, entries, ...more }) };
 };
-const gets = (keys: readonly string[]): KvOperationInit => ({
-  read: { kind: ReadKind.READ_GET_EACH, keys: keys.map(bytes) },
+const gets = (keys: readonly string[], withRevisions = false): KvOperationInit => ({
+  read: { kind: ReadKind.READ_GET_EACH, keys: keys.map(bytes), withRevisions },
 });
 
 function show({ error, unpacked, commandResult, read }: KvResultInit): string {
   if (commandResult) return `revision ${CommandResult.decode(commandResult).revision}`;
+  if (read?.revisions) return `revisions ${read.revisions.join()}, TTLs ${read.ttlsMs?.join()}`;
+  if (read?.entries) return `found at ${read.entries.map(({ revision }) => revision).join()}`;
   if (read?.valueSizes) return `sizes ${read.valueSizes.join()}`;
   if (read) return `${read.value?.length ?? "no"} bytes`;
   return unpacked ? "unpacked" : String(error?.code);
 }
 
 /** Its user may read and write the keys that begin with "x". */
-async function serve() {
-  const subject = await openAtLevel(FEATURE_LEVEL);
+async function serve(level = FEATURE_LEVEL) {
+  const subject = await openAtLevel(level);
   const { env, engine, region } = subject;
   const permissions = permissionsOf([{ prefix: "x", access: "write" }]);
   const options = { env, clusterId: 1, storeId: 1, permissionsOf: () => permissions } as unknown as StoreEngineOptions;
@@ -94,6 +105,8 @@ describe("a pack", () => {
       puts([], { entries: [{}, { key: bytes("a"), ttlMs: 1 }] }),
       puts(["a"], { ttlMs: 1 }),
       puts(["a", "b"], { seq: 4_096 }),
+      ...[[1], [1, 2, 3], [1, 1], [2, 1], [1, 0], [1, 4_097]].map((seqs) => puts(["a", "b"], { seqs })),
+      puts([], { kind: CommandKind.CMD_PUT, key: bytes("a"), value: bytes("v"), seqs: [1] }),
     ])
       assert.deepEqual(await ask(operation), ["INVALID_ARGUMENT"]);
     assert.equal(subject.internal.revision, 0);
@@ -107,5 +120,27 @@ describe("a pack", () => {
     assert.deepEqual(await ask(gets(["empty", "none", "brief"])), ["sizes 1,0,2"]);
     assert.deepEqual(await ask(gets(["empty", "brief"])), ["unpacked", "0 bytes", "no bytes"]);
     assert.deepEqual(await ask(gets(["large", "none"])), ["unpacked", "300000 bytes", "no bytes"]);
+  });
+
+  it("records each put under the seq that it lists", async () => {
+    const { ask } = await serve();
+    assert.deepEqual(await ask(puts(["a", "b"], { seq: 7, seqs: [7, 3] })), ["revision 2"]);
+    const repeated = await ask(puts(["b", "c", "a"], { seq: 3, seqs: [3, 8, 7] }));
+    assert.deepEqual(repeated, ["unpacked", "revision 2", "revision 3", "revision 1"]);
+  });
+
+  it("with listed seqs enters no log that an older store reads", async () => {
+    const { ask } = await serve(MIN_LEVEL);
+    assert.deepEqual(await ask(puts(["a", "b"], { seqs: [1, 5] })), ["unpacked", "revision 1", "revision 2"]);
+    assert.deepEqual(await ask(puts(["b"], { seq: 5 })), ["unpacked", "revision 2"]);
+  });
+
+  it("of gets has revisions and TTLs on request, also when it is unpacked", async () => {
+    const { subject, ask } = await serve();
+    await put(subject, "a", "1");
+    await execute(subject, { kind: CommandKind.CMD_PUT, key: bytes("brief"), value: bytes("v"), ttlMs: 40 });
+    const pack = gets(["brief", "none", "a"], true);
+    assert.deepEqual(await ask(pack), ["revisions 2,0,1, TTLs 40,0,0"]);
+    assert.deepEqual(await ask(pack), ["unpacked", "found at ", "found at ", "found at 1"]);
   });
 });

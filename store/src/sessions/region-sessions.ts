@@ -9,10 +9,10 @@
  * Commands with an idempotency key go to `idempotency-keys.ts`, whose records are stored with those of the tables.
  */
 import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
-import { rulesAt, CommandKind, highestKeyOf, type Command } from "@rhea/proto";
+import { rulesAt, CommandKind, highestKeyOf, seqInPack, type Command } from "@rhea/proto";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { IdempotencyKeys } from "./idempotency-keys.js";
-import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
+import { SessionTable, type CommandIdentity, type Origin, type SessionLookup } from "./session-table.js";
 import { shifted, mergeTables } from "./merge-tables.js";
 
 /** Beyond this many tables, the two at the oldest boundary are merged. Changing it needs a feature level. */
@@ -76,6 +76,7 @@ export class RegionSessions {
   #rearranged: Records | undefined;
   /** Undefined until the region sees one, so that other regions pay nothing. */
   #keys: IdempotencyKeys | undefined;
+  #wasRearranged = false;
 
   constructor() {
     const part = newPart();
@@ -122,6 +123,17 @@ export class RegionSessions {
     return Math.max(...this.#parts.map(({ table }) => table.watermark(user)));
   }
 
+  /** Whether a client's session may have been forgotten since the last call. A merge counts. Not replicated. */
+  takeHasForgotten(): boolean {
+    let hasForgotten = this.#wasRearranged;
+    this.#wasRearranged = false;
+    for (const { table } of this.#parts) {
+      hasForgotten ||= table.hasForgotten;
+      table.hasForgotten = false;
+    }
+    return hasForgotten;
+  }
+
   wouldExceedCredit(command: Command, user = 0): boolean {
     if (command.idempotency !== null) return this.#keys?.wouldExceedCredit(command, user) ?? false;
     return this.#partsOf(command).some(({ table }) => table.wouldExceedCredit(command));
@@ -153,25 +165,15 @@ export class RegionSessions {
   }
 
   /** Whether none of a pack's puts has been applied. False if they may lie in different tables. */
-  isNewPack({ clientId, seq, lowestOutstanding, issuedAt, entries }: Command, user: number): boolean {
+  isNewPack(pack: Command, user: number): boolean {
     const table = this.#plain;
-    return (
-      table !== undefined &&
-      entries.every(
-        (_, at) => table.lookup({ clientId, seq: seq + at, lowestOutstanding, issuedAt }, user).kind === "new",
-      )
-    );
+    return table !== undefined && pack.entries.every((_, at) => table.lookup(putIn(pack, at), user).kind === "new");
   }
 
   /** Records each put of a pack that {@link RegionSessions.isNewPack} has accepted. */
-  recordPack(
-    { clientId, seq, lowestOutstanding, issuedAt, entries }: Command,
-    resultOf: (at: number) => Uint8Array,
-    origin: Origin,
-    timestamp: number,
-  ): void {
-    for (let at = 0; at < entries.length; at++)
-      this.#plain?.record({ clientId, seq: seq + at, lowestOutstanding, issuedAt }, resultOf(at), origin, timestamp);
+  recordPack(pack: Command, resultOf: (at: number) => Uint8Array, origin: Origin, timestamp: number): void {
+    for (let at = 0; at < pack.entries.length; at++)
+      this.#plain?.record(putIn(pack, at), resultOf(at), origin, timestamp);
   }
 
   /**
@@ -309,7 +311,13 @@ export class RegionSessions {
     this.#parts = parts.map((part) => ({ ...part, table: part.table.copy() }));
     this.#plain = undefined;
     this.#rearranged = records;
+    this.#wasRearranged = true;
   }
+}
+
+function putIn(pack: Command, at: number): CommandIdentity {
+  const { clientId, lowestOutstanding, issuedAt } = pack;
+  return { clientId, seq: seqInPack(pack, at), lowestOutstanding, issuedAt };
 }
 
 const idIn = (position: number, id: string): string => `${String(position).padStart(POSITION_DIGITS, "0")}:${id}`;

@@ -104,6 +104,8 @@ const NEW: SessionLookup = { kind: "new" };
 export class SessionTable {
   /** Bytes of results that were stored again beyond their sessions' credit (`rewrite-budget.ts`). Not replicated. */
   excessRewriteBytes = 0;
+  /** Set whenever a watermark takes the place of a session, and cleared by its reader. Not replicated. */
+  hasForgotten = false;
   /** Least recently used first, provided that `#isInOrder` is true. */
   #sessions = new Map<string, Session>();
   #isInOrder = true;
@@ -335,6 +337,7 @@ export class SessionTable {
     const head = this.#watermarkRecord(session.user, timestamp);
     if (session.newestIssuedAt < MAX_ISSUED_AT)
       head.oldestIssuedAt = Math.max(head.oldestIssuedAt, session.newestIssuedAt + 1);
+    this.hasForgotten = true;
     this.#count(session, -weightOf(session));
     this.#dirty.add(String(session.user));
   }

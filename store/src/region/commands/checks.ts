@@ -46,6 +46,7 @@ const PACK_FIELDS: ReadonlySet<string> = new Set([
   "kind",
   "clientId",
   "seq",
+  "seqs",
   "lowestOutstanding",
   "issuedAt",
   "entries",
@@ -65,8 +66,20 @@ export function checkPack(pack: Command): void {
   const bytes = pack.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   if (bytes > PACK_LIMITS.bytes)
     throw new RheaError("BATCH_TOO_LARGE", `a pack has ${bytes} bytes; at most ${PACK_LIMITS.bytes} are allowed`);
-  checkSession({ ...pack, seq: pack.seq + Math.max(0, pack.entries.length - 1) });
+  if (pack.seqs.length > 0) checkSeqs(pack);
+  else checkSession({ ...pack, seq: pack.seq + Math.max(0, pack.entries.length - 1) });
   checkEntries(pack, "a pack");
+}
+
+function checkSeqs(pack: Command): void {
+  const { seq, seqs, entries } = pack;
+  if (seqs.length !== entries.length)
+    throw new RheaError("INVALID_ARGUMENT", `a pack has ${entries.length} puts, but ${seqs.length} seqs`);
+  if (seqs[0] !== seq)
+    throw new RheaError("INVALID_ARGUMENT", `a pack has seq ${seq}, but the first of its seqs is ${seqs[0]}`);
+  if (new Set(seqs).size < seqs.length) throw new RheaError("INVALID_ARGUMENT", "two puts of a pack have the same seq");
+  checkSession({ ...pack, seq: Math.min(...seqs) });
+  checkSession({ ...pack, seq: Math.max(...seqs) });
 }
 
 /** Throws INVALID_ARGUMENT for a TTL that is too long, or on a command that writes no value. */

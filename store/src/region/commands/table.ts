@@ -5,6 +5,7 @@
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import {
   KEPT_TTLS_LEVEL,
+  LISTED_PACKS_LEVEL,
   MIN_LEVEL,
   CommandKind,
   LIMITS,
@@ -317,6 +318,7 @@ export function needsSpace(command: Command): boolean {
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
   if (command.clearTtl && command.kind === CommandKind.CMD_MERGE) return KEPT_TTLS_LEVEL;
+  if (command.seqs.length > 0) return LISTED_PACKS_LEVEL;
   return ruleOf(command).level ?? MIN_LEVEL;
 }
 
@@ -356,6 +358,7 @@ export function checkCommand(command: Command, bytes: number): void {
       command.kind !== CommandKind.CMD_RENEW &&
       command.kind !== CommandKind.CMD_BREAK_LOCK) ||
     (command.clearTtl && (command.ttlMs > 0 || (ttl !== "keeps" && ttl !== "updates"))) ||
+    (command.seqs.length > 0 && command.kind !== CommandKind.CMD_PUT_EACH) ||
     (command.handler !== "" && command.kind !== CommandKind.CMD_INVOKE) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
   // Reject unused fields, which would take memory and log space without counting against any limit.

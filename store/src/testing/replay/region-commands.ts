@@ -54,6 +54,9 @@ async function values(log: Recorder): Promise<void> {
   const pack = { kind: Kind.CMD_PUT_EACH, clientId: Buffer.alloc(16, 8), lowestOutstanding: 1, issuedAt: log.nowMs };
   await log.log("a pack of puts", { ...pack, seq: 1, entries: [row("p", "1"), row("q", "1"), row("p", "2")] });
   await log.log("a pack with a duplicate", { ...pack, seq: 3, entries: [row("p", "2"), row("q", "2")] });
+  const listed = [row("p", "3"), row("q", "3")];
+  await log.log("a pack with listed seqs", { ...pack, seq: 9, seqs: [9, 6], entries: listed });
+  await log.log("a pack with a listed duplicate", { ...pack, seq: 7, seqs: [7, 9], entries: listed });
   const renew = { kind: Kind.CMD_RENEW, key: bytes("e"), ttlMs };
   await log.call("renew", renew);
   await log.call("renew for less", { ...renew, ttlMs: 1 });

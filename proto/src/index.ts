@@ -82,11 +82,17 @@ export {
   FINGERPRINT_BYTES,
   IDEMPOTENCY,
   idempotentCallsOf,
+  isIdempotencyKey,
+  isSessionWrite,
+  type CallerIdentity,
+  type CallerSession,
   type IdempotencyKey,
   type IdempotentCalls,
   type IdempotentLockOptions,
   type IdempotentLockResult,
   type IdempotentOptions,
+  type LockWaitOptions,
+  type SessionWrite,
 } from "./idempotent-calls.js";
 export { STANDBY_CALLS, standbyCallsOf, type HeldLock, type StandbyCalls, type StoredRow } from "./standby-calls.js";
 export { CHECK_GATE, DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE, awaitsPrimaryCheck } from "./standby.js";

@@ -3,7 +3,7 @@
  * nothing.
  */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
-import { TRANSACTION_LIMITS, TxnOp, TxnResult, isRangeCheck } from "@rhea/proto";
+import { TRANSACTION_LIMITS, TxnOp, TxnResult, isIdempotencyKey, isRangeCheck } from "@rhea/proto";
 import { isObject } from "../arguments/checks.js";
 import { TRANSACTION_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
@@ -141,7 +141,7 @@ function evaluate(
   options?: CommitOptions,
 ): Promise<Evaluation> {
   if (entries.length === 0) return Promise.resolve({ ok: true, values: [] });
-  if (!isPlainRead(entries) || idempotencyOf(options) !== undefined) return evaluateInLog(ctx, entries, options);
+  if (!isPlainRead(entries) || isIdempotencyKey(idempotencyOf(options))) return evaluateInLog(ctx, entries, options);
   return ReadCall.run(
     ctx,
     "atomic",

@@ -9,17 +9,18 @@ import {
   CommandResult,
   IDEMPOTENCY,
   LIMITS,
+  isIdempotencyKey,
   maxKeysOf,
   toBytes,
+  type CallerIdentity,
   type CommandInit,
-  type IdempotencyKey,
   type KvResult,
   type ReadResult,
 } from "@rhea/proto";
 import type { KnownCluster } from "../known-cluster.js";
 import { timeoutOf, type CallOptions, type ClientOptions } from "../options.js";
 import type { Router } from "../routing/router.js";
-import { Operation, type OperationInit, type Response } from "../sending/operation.js";
+import { Operation, type OperationInit, type Response, type WriteIdentity } from "../sending/operation.js";
 import type { Sender } from "../sending/sender.js";
 
 /** Shared by the calls of one client. Pass the object itself, not a copy: per-client caches are keyed by it. */
@@ -43,10 +44,10 @@ export const EARLIER_MS = Symbol("earlierMs");
 export interface StepOptions extends CallOptions {
   /** The time that the call has used, so that a timeout's message can give the total. */
   readonly [EARLIER_MS]?: number;
-  readonly [IDEMPOTENCY]?: IdempotencyKey | undefined;
+  readonly [IDEMPOTENCY]?: CallerIdentity | undefined;
 }
 
-export const idempotencyOf = (options: StepOptions | undefined): IdempotencyKey | undefined => options?.[IDEMPOTENCY];
+export const idempotencyOf = (options: StepOptions | undefined): CallerIdentity | undefined => options?.[IDEMPOTENCY];
 
 export function submit(ctx: CallContext, operation: Operation, options: StepOptions | undefined): void {
   operation.earlierMs = options?.[EARLIER_MS] ?? 0;
@@ -64,6 +65,12 @@ export function send<T>(ctx: CallContext, request: Request<T>, options: CallOpti
   return new Promise((resolve, reject) => submit(ctx, new Operation({ ...request, resolve, reject }), options));
 }
 
+/** Whoever settles the operation that gets it must release the seq. */
+function newIdentity({ sender: { sessions }, clock }: CallContext): WriteIdentity {
+  const session = sessions.current(clock.monotonicMs());
+  return { session, seq: session.begin(), issuedAt: Math.floor(clock.wallMs() + sessions.clockErrorMs) };
+}
+
 /**
  * Encodes a write with the operation's identity: the session and sequence number by which stores deduplicate it. An
  * existing identity is kept, because an earlier attempt may have been applied. A field that is not copied here is not
@@ -77,22 +84,15 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
       "BATCH_TOO_LARGE",
       `${operation.name}: ${keys} keys in one command, ${maxKeys} are allowed: send it in parts`,
     );
-  if (operation.idempotency !== undefined) {
-    const { id: clientId, issuedAt, fingerprint, isProvisional: provisional } = operation.idempotency;
+  const given = operation.idempotency;
+  if (isIdempotencyKey(given)) {
+    const { id: clientId, issuedAt, fingerprint, isProvisional: provisional } = given;
     setCommand(operation, { ...body, clientId, issuedAt, idempotency: { fingerprint, provisional } });
     return;
   }
-  let { identity } = operation;
-  if (identity === undefined) {
-    const session = ctx.sender.sessions.current(ctx.clock.monotonicMs());
-    identity = {
-      session,
-      seq: session.begin(),
-      issuedAt: Math.floor(ctx.clock.wallMs() + ctx.sender.sessions.clockErrorMs),
-    };
-    operation.identity = identity; // whoever settles the operation must now release the seq
-  }
-  const { session, seq, issuedAt } = identity;
+  const { session, seq, issuedAt } = given
+    ? { session: given.session, seq: given.seq, issuedAt: given.session.issuedAt }
+    : (operation.identity ??= newIdentity(ctx));
   const init: CommandInit = {
     kind: body.kind,
     clientId: session.clientId,
@@ -133,7 +133,7 @@ export function setCommand(operation: Operation, init: CommandInit): void {
 /** Reads the outcome of a command. Throws the error that it had at apply. */
 export function commandResult(result: Response, operation?: Operation): CommandResult {
   const decoded = result.decoded ?? CommandResult.decode(result.commandResult);
-  if (decoded.repeated) operation?.idempotency?.onRepeat?.();
+  if (decoded.repeated && isIdempotencyKey(operation?.idempotency)) operation.idempotency.onRepeat?.();
   if (decoded.error !== null) throw errorFromWire(decoded.error);
   return decoded;
 }

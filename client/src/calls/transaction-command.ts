@@ -4,7 +4,7 @@
  * only after the route lookup, when this cluster's id is known.
  */
 import { EMPTY_BYTES, RheaError, isInRange, quoteKey, toLatin1 } from "@rhea/common";
-import { TxnResult, CommandKind, RangeDigest, TxnOp, highestKeyOf, isRangeCheck } from "@rhea/proto";
+import { CommandKind, RangeDigest, TxnOp, TxnResult, highestKeyOf, isIdempotencyKey, isRangeCheck } from "@rhea/proto";
 import type { CommandResult, KeyValueInit } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import { ttlOf, type CallOptions, type TtlOptions } from "../options.js";
@@ -133,7 +133,7 @@ export async function sendTransaction(
     withRevisions,
   });
   const keys = entries.map((entry) => toLatin1(highestKeyOf(entry)));
-  const call = { name, keys, command, isReadOnly: !entries.some(isWrite) && idempotencyOf(options) === undefined };
+  const call = { name, keys, command, isReadOnly: !entries.some(isWrite) && !isIdempotencyKey(idempotencyOf(options)) };
   const result = await new Promise<CommandResult>((resolve, reject) => {
     submit(ctx, crossRegionOperation(ctx, call, { resolve, reject }), options);
   });

@@ -2,7 +2,7 @@
  * The state of one request to one region, across all its attempts. Calls create operations, and the sender drives them.
  */
 import type { RheaError } from "@rhea/common";
-import type { CommandResult, IdempotencyKey, KvResult, ReadInit } from "@rhea/proto";
+import type { CallerIdentity, CommandResult, KvResult, ReadInit } from "@rhea/proto";
 import type { ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import type { StoreLoad } from "./concurrency-limiter.js";
@@ -149,7 +149,7 @@ export class Operation {
   signal: AbortSignal | undefined = undefined;
   onAbort: (() => void) | undefined = undefined;
   /** Identifies a write in place of `identity`. */
-  idempotency: IdempotencyKey | undefined = undefined;
+  idempotency: CallerIdentity | undefined = undefined;
 
   /** Dropped after the first attempt. While it is set, a put is encoded only when it is sent. */
   packEntry: PackEntry | undefined;

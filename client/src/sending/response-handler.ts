@@ -20,7 +20,7 @@ import { classifyError, classifyReadError, isAmbiguous } from "./retry-policy.js
 export const MAX_BACKOFF_MS = 100;
 /** Backoff cap for a busy store that gives no `retryAfterMs`. */
 const MAX_BUSY_BACKOFF_MS = 1_000;
-/** An HTTP client with an idempotency key gives each attempt little time, and must still learn of a full disk. */
+/** A caller of the gateway gives each attempt little time, and must still learn of a full disk. */
 const KEYED_DISK_FULL_ATTEMPTS = 3;
 
 interface Dependencies {
@@ -124,10 +124,10 @@ export class ResponseHandler {
     }
   }
 
-  /** `issueAt` means that the store rejected the write's timestamp because the client's clock is off. */
+  /** `issueAt` means that the store rejected the write's timestamp because the clock of its issuer is off. */
   #onErrorResponse(operation: Operation, error: RheaError, connection: StoreConnection): void {
     const { issueAt } = error.details;
-    if (issueAt !== undefined) {
+    if (issueAt !== undefined && operation.idempotency === undefined) {
       this.#deps.sessions.clockErrorMs = issueAt - this.#deps.clock.wallMs();
       if (operation.reissue(issueAt)) {
         this.#deps.retry(operation);

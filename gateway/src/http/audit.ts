@@ -21,7 +21,7 @@ export function auditedRoutes(routes: readonly Route[], log: AuditLog): Route[] 
     const handle: Route["handle"] = async (call, exchange) => {
       const result = await route.handle(call, exchange);
       const { request } = exchange.reply;
-      record(log, request, request.problem === undefined ? { outcome: "ok" } : resultOf(request.problem));
+      auditCall(log, route, request);
       return result;
     };
     return route.isWrite || isStream(route) || log.includesReads === true ? { ...route, handle } : route;
@@ -29,13 +29,11 @@ export function auditedRoutes(routes: readonly Route[], log: AuditLog): Route[] 
 }
 
 /**
- * Records refusals, failed writes and optionally failed reads, but no overload response (429). A problem's text is left
- * out, because it can quote the request.
+ * Records refusals, failed writes and optionally failed reads.
  */
 export function auditProblems(log: AuditLog): onSendHookHandler {
   return (request, _reply, _payload, done) => {
-    const { problem } = request;
-    if (problem !== undefined && problem.status !== 429) record(log, request, resultOf(problem));
+    if (request.problem !== undefined) auditCall(log, request.routeOptions.config.route, request);
     done();
   };
 }
@@ -46,8 +44,13 @@ function resultOf({ maybeApplied, status, code }: Problem): AuditResult {
   return { outcome: CONDITIONS.includes(code) ? "condition_failed" : "failed", code };
 }
 
-function record(log: AuditLog, request: FastifyRequest, result: AuditResult): void {
-  const { route } = request.routeOptions.config;
+/** A request that has ended, or a call of a batch. */
+type Audited = Pick<FastifyRequest, "call" | "problem" | "login" | "originalUrl" | "socket">;
+
+/** Leaves out an overload response (429), and a problem's text, which can quote the request. */
+export function auditCall(log: AuditLog, route: Route | undefined, request: Audited): void {
+  if (request.problem?.status === 429) return;
+  const result: AuditResult = request.problem === undefined ? { outcome: "ok" } : resultOf(request.problem);
   const isDenied = result.outcome === "denied";
   if (!isDenied && route?.isWrite !== true && log.includesReads !== true) return;
   let named = route && keysOf(route, request, isDenied);
@@ -71,7 +74,7 @@ function record(log: AuditLog, request: FastifyRequest, result: AuditResult): vo
 /** Undefined if they are malformed, or the request failed before they were read. */
 function keysOf(
   route: Route,
-  { call, originalUrl }: FastifyRequest,
+  { call, originalUrl }: Audited,
   withReads: boolean,
 ): ReturnType<Route["keys"]> | undefined {
   try {

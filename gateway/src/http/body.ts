@@ -5,7 +5,7 @@ import { Problem, invalid } from "./problem.js";
 import type { Exchange, Route } from "./route.js";
 
 /** The largest transaction, in base64. */
-const JSON_BYTES = 12 << 20;
+export const JSON_BYTES = 12 << 20;
 /** The memory of a chunk beside its bytes. */
 const CHUNK_BYTES = 128;
 const DISCARD_MS = 2_000;
@@ -13,7 +13,7 @@ const DISCARD_MS = 2_000;
 export const hasBody = ({ headers }: IncomingMessage): boolean =>
   "transfer-encoding" in headers || (headers["content-length"] ?? "0") !== "0";
 
-function requireSize({ body, method, path }: Route, bytes: number): void {
+export function requireSize({ body, method, path }: Route, bytes: number): void {
   if (body === undefined) {
     if (bytes > 0) throw invalid(`${method} ${path} takes no body: its parameters go in the URL`);
   } else if ("contentMediaType" in body && bytes > LIMITS.valueBytes)
@@ -21,14 +21,19 @@ function requireSize({ body, method, path }: Route, bytes: number): void {
   else if (bytes > JSON_BYTES) throw new Problem("BODY_TOO_LARGE", `a JSON body has at most ${JSON_BYTES} bytes`);
 }
 
-export function readBody(request: IncomingMessage, route: Route, exchange: Exchange): Promise<Buffer> {
+/** `checkSize` throws if the body is too large. */
+export function readBody(
+  request: IncomingMessage,
+  checkSize: (bytes: number) => void,
+  exchange: Exchange,
+): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    requireSize(route, Number(request.headers["content-length"] ?? 0));
+    checkSize(Number(request.headers["content-length"] ?? 0));
     const chunks: Buffer[] = [];
     let bytes = 0;
     const onData = (chunk: Buffer): void => {
       try {
-        requireSize(route, (bytes += chunk.length));
+        checkSize((bytes += chunk.length));
         exchange.charge(chunk.length + CHUNK_BYTES);
         chunks.push(chunk);
       } catch (error) {

@@ -7,7 +7,7 @@ import type { FastifyReply } from "fastify";
 import type { Authenticator, Login } from "../auth/authenticator.js";
 import type { GatewayConfig } from "../process/config.js";
 import { Problem } from "./problem.js";
-import type { Exchange } from "./route.js";
+import type { Exchange, ResponseHead, Route } from "./route.js";
 
 /** Each request may hold this much whatever the others do, so large values cannot lock out small ones. */
 export const SMALL_BYTES = 8 << 10;
@@ -55,6 +55,7 @@ export class Exchanges {
 }
 
 export class OpenExchange implements Exchange {
+  readonly head: ResponseHead;
   readonly reply: FastifyReply;
   readonly config: GatewayConfig;
   readonly #all: Exchanges;
@@ -64,7 +65,7 @@ export class OpenExchange implements Exchange {
   #abort: AbortController | undefined;
 
   constructor(all: Exchanges, login: Login, reply: FastifyReply) {
-    this.reply = reply;
+    this.head = this.reply = reply;
     this.config = all.config;
     this.#all = all;
     this.#login = login;
@@ -81,6 +82,12 @@ export class OpenExchange implements Exchange {
   charge(bytes: number): void {
     if (bytes > 0 && this.#bytes + bytes > SMALL_BYTES) this.#all.requireCapacity(this.#login.user);
     this.count(bytes);
+  }
+
+  /** Charges for the body of a response. It is too late to refuse a write. */
+  holdResponse({ isWrite }: Route, bytes: number): void {
+    if (isWrite || bytes <= SMALL_BYTES) this.count(bytes);
+    else this.charge(bytes);
   }
 
   /** As `charge`, but never refuses. */

@@ -191,7 +191,7 @@ describe("a write with an Idempotency-Key", function () {
     assert.deepEqual([first!.status, second!.status, second!.json.fencingToken], [200, 200, first!.json.fencingToken]);
   });
 
-  it("is refused for another request, in whichever region", async () => {
+  it("is refused for another request, in the same region", async () => {
     const { one, get } = await begin();
     const key = newKey();
     assert.equal((await one.send("PUT /v1/kv/x?ttlMs=600000&keepTtl=false", "1", key)).status, 204);
@@ -199,15 +199,14 @@ describe("a write with an Idempotency-Key", function () {
     for (const [line, body, headers] of [
       ["PUT /v1/kv/x?ttlMs=600000&keepTtl=false", "2"],
       ["PUT /v1/kv/x?ttlMs=600000&keepTtl=false", "1", { "if-match": "*" }],
-      ["PUT /v1/kv/a?ttlMs=600000&keepTtl=false", "1"],
+      ["PUT /v1/kv/y?ttlMs=600000&keepTtl=false", "1"],
       ["PUT /v1/kv/x", "1"],
       ["DELETE /v1/kv/x"],
-      ["POST /v1/txn", "{}"],
     ] as const) {
       const { status, json } = await one.send(line, body, { ...key, ...headers });
       assert.deepEqual([status, json.code, json.maybeApplied], [422, "IDEMPOTENCY_KEY_REUSED", false], line);
     }
-    assert.deepEqual([await get("a"), await get("x")], [undefined, "1"]);
+    assert.deepEqual([await get("y"), await get("x")], [undefined, "1"]);
   });
 
   it("is refused if the key is malformed, too old or from the future", async () => {

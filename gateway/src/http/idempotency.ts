@@ -1,7 +1,7 @@
 /** The header `Idempotency-Key`, which makes a write repeatable (docs/internals/idempotency-keys.md). */
 import { createHash } from "node:crypto";
-import { FINGERPRINT_BYTES, IDEMPOTENCY, idempotentCallsOf } from "@rhea/proto";
-import type { IdempotencyKey, IdempotentOptions } from "@rhea/proto";
+import { FINGERPRINT_BYTES, IDEMPOTENCY } from "@rhea/proto";
+import type { IdempotentOptions } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { Problem, invalid } from "./problem.js";
 import type { Call, Route } from "./route.js";
@@ -49,18 +49,15 @@ export function fingerprintOf({ operation }: Route, { key, query, headers }: Cal
 }
 
 /**
- * Claims the key in `header` for a request, and returns the options for its write. `timeoutMs` is for both together.
- * `user` is part of the key's id, because stores know a user only by a checksum of its name.
+ * The options for the write of a request with this header. `user` is part of the key's id, because stores know a user
+ * only by a checksum of its name.
  */
-export async function claimIdempotencyKey(
+export function keyedOptions(
   route: Route,
   call: Call,
-  { header, user, body, timeoutMs }: { header: string; user: string; body: Buffer; timeoutMs: number },
-): Promise<IdempotentOptions> {
+  { header, user, body }: { header: string; user: string; body: Buffer },
+): IdempotentOptions {
   const { digits, issuedAt } = parseIdempotencyKey(header, Date.now());
   const id = createHash("sha256").update(`${digits} ${user}`).digest().subarray(0, 16);
-  const key: IdempotencyKey = { id, issuedAt, fingerprint: fingerprintOf(route, call, body) };
-  const deadlineMs = performance.now() + timeoutMs;
-  await idempotentCallsOf(call.kv).claim(key);
-  return { [IDEMPOTENCY]: key, timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())) };
+  return { [IDEMPOTENCY]: { id, issuedAt, fingerprint: fingerprintOf(route, call, body) } };
 }

@@ -17,12 +17,23 @@ export interface Call<Query = unknown, Body = unknown> {
   readonly query: Query;
   readonly headers: IncomingHttpHeaders;
   readonly body: Body;
-  /** Set for a write with an `Idempotency-Key`. Its handler must pass these options to the one call that writes. */
-  readonly once?: IdempotentOptions;
+  /**
+   * Set for a write with an `Idempotency-Key` or a session. Its handler must pass these options to the one call that
+   * writes.
+   */
+  readonly once?: IdempotentOptions | undefined;
+}
+
+/** The status and headers of a call's response. */
+export interface ResponseHead {
+  code(status: number): ResponseHead;
+  header(name: string, value: string | number): ResponseHead;
 }
 
 /** What a handler needs beside the call. */
 export interface Exchange {
+  readonly head: ResponseHead;
+  /** For streams. All calls of a batch share it. */
   readonly reply: FastifyReply;
   readonly config: Pick<GatewayConfig, "timeoutMs" | "clientTimeoutMs" | "heartbeatMs">;
   /** For a call that waits: aborted when the caller leaves or the gateway stops. */
@@ -48,6 +59,8 @@ export interface Route<Query = unknown, Body = unknown> {
   readonly path: string;
   /** Must be true if the route can change anything. Otherwise its errors claim that nothing was applied. */
   readonly isWrite: boolean;
+  /** It holds its request open, so it cannot be in a batch. Streams do so without saying it. */
+  readonly isWait?: boolean;
   readonly summary: string;
   /** What happens if the request is sent again after its outcome was unknown, without an `Idempotency-Key`. */
   readonly retry: string;
@@ -85,6 +98,8 @@ declare module "fastify" {
     readonly route?: Route;
     /** The request needs no login. */
     readonly isHealthCheck?: boolean;
+    /** Its calls have routes of their own. */
+    readonly isBatch?: boolean;
   }
   /** What hooks can learn of a request. Each is undefined until the request has come that far. */
   interface FastifyRequest {

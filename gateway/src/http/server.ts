@@ -1,12 +1,12 @@
 /** Puts the routes on Fastify. A request is authenticated, read, validated and handled, in that order. */
-import { RheaError, invariant, type Logger } from "@rhea/common";
+import { invariant, type Logger } from "@rhea/common";
 import { ConnectionLimit } from "@rhea/rpc";
 import { fastify, type FastifyInstance, type RouteHandlerMethod } from "fastify";
-import { discardBody, hasBody, readBody } from "./body.js";
+import { discardBody, hasBody, readBody, requireSize } from "./body.js";
 import { createLimitedServer, refuseMalformed } from "./connections.js";
 import { problemStream, shouldReconnect } from "./event-stream.js";
 import { OpenExchange, SMALL_BYTES, type Exchanges } from "./exchange.js";
-import { claimIdempotencyKey } from "./idempotency.js";
+import { keyedOptions } from "./idempotency.js";
 import { openApiDocument } from "./openapi.js";
 import { PROBLEM_TYPE, Problem } from "./problem.js";
 import { isStream, type Route } from "./route.js";
@@ -24,22 +24,20 @@ function handlerOf(route: Route, exchanges: Exchanges): RouteHandlerMethod {
     checkHeaders(headers);
     const query = parseQuery(originalUrl);
     const key = keyInPath(originalUrl, query["keyEncoding"] === "base64url");
-    const bytes = hasBody(raw) ? await readBody(raw, route, exchange) : NO_BODY;
+    const bytes = hasBody(raw) ? await readBody(raw, (size) => requireSize(route, size), exchange) : NO_BODY;
     const body = parseBody(bytes);
     // Set only now: the error handler treats a request without `call` as one that cannot have changed anything.
     request.call = { kv: login.kv, key, query, headers, body };
     const header = route.isWrite ? headers["idempotency-key"] : undefined;
     if (header !== undefined) {
-      const claim = { header: String(header), user: login.user, body: bytes, timeoutMs: exchanges.config.timeoutMs };
-      request.call = { ...request.call, once: await claimIdempotencyKey(route, request.call, claim) };
+      const once = keyedOptions(route, request.call, { header: String(header), user: login.user, body: bytes });
+      request.call = { ...request.call, once };
     }
     const result = await route.handle(request.call, exchange);
     if (result === undefined) return undefined;
     const payload = Buffer.isBuffer(result) ? result : Buffer.from(`${JSON.stringify(result)}\n`);
     if (payload.length > SMALL_BYTES) {
-      // It is too late to refuse a write.
-      if (route.isWrite) exchange.count(payload.length);
-      else exchange.charge(payload.length);
+      exchange.holdResponse(route, payload.length);
       reply.raw.setTimeout(exchanges.config.clientTimeoutMs);
     }
     reply.type(payload === result ? "application/octet-stream" : "application/json");
@@ -55,6 +53,11 @@ function noRoute(app: FastifyInstance, method: string, url: string): Problem {
       `there is no path ${url.slice(0, 200)}: keys are at /v1/kv/KEY; see /openapi.json`,
     );
   return new Problem("METHOD_NOT_ALLOWED", `${url} takes ${allow}, not ${method}`, { headers: { allow } });
+}
+
+export function logIfInternal(logger: Logger, route: Route | undefined, problem: Problem | undefined): void {
+  if (problem?.code === "INTERNAL")
+    logger.log("error", "a request failed", { operation: route?.operation, why: problem.message });
 }
 
 /** Hooks can be added to the result until its `ready` is called. */
@@ -89,8 +92,7 @@ export function createHttpServer(routes: readonly Route[], exchanges: Exchanges,
   app.setErrorHandler(async (error, request, reply) => {
     const { route } = request.routeOptions.config;
     const problem = (request.problem = Problem.from(error, request.call !== undefined && route?.isWrite));
-    if (problem.code === "INTERNAL")
-      logger.log("error", "a request failed", { operation: route?.operation, why: RheaError.from(error).message });
+    logIfInternal(logger, route, problem);
     await discardBody(request.raw);
     if (hasBody(request.raw) && !request.raw.complete) reply.header("connection", "close");
     if (shouldReconnect(request, problem)) return problemStream(reply, problem);

@@ -74,7 +74,7 @@ export function headerChecker({
   headers: known = {},
   method,
   path,
-}: Route): (headers: IncomingHttpHeaders) => void {
+}: Pick<Route, "isWrite" | "headers" | "method" | "path">): (headers: IncomingHttpHeaders) => void {
   const refused = BINDING_HEADERS.filter((name) => isWrite && !(name in known)).map((name) => name.toLowerCase());
   return (headers) => {
     for (const name of refused)

@@ -15,12 +15,14 @@ export function createMetrics(
 ): {
   readonly registry: Registry;
   readonly onResponse: onResponseHookHandler;
+  /** Counts a request, or a call of a batch. */
+  readonly onCall: (operation: string, status: number, elapsedMs: number | undefined) => void;
 } {
   const registry = new Registry();
   const registers = [registry];
   const requests = new Counter({
     name: "rhea_gateway_requests_total",
-    help: "responses that were sent completely",
+    help: "responses that were sent completely, and results of calls in a batch",
     labelNames: ["operation", "status"],
     registers,
   });
@@ -53,13 +55,19 @@ export function createMetrics(
   countAuditLines(registry, audit);
   registry.registerMetric(certificateExpiryGauge());
   gauge("process_resident_memory_bytes", "resident memory", () => process.memoryUsage.rss());
+  const onCall = (operation: string, status: number, elapsedMs: number | undefined): void => {
+    requests.inc({ operation, status });
+    if (elapsedMs !== undefined) durations.observe({ operation }, elapsedMs / 1_000);
+  };
   return {
     registry,
+    onCall,
     onResponse(request, reply, done) {
-      const { route, isHealthCheck = false } = request.routeOptions.config;
+      const { route, isHealthCheck = false, isBatch = false } = request.routeOptions.config;
       const operation = route?.operation ?? (isHealthCheck ? "health" : "other");
-      requests.inc({ operation, status: reply.statusCode });
-      if (route === undefined || !isStream(route)) durations.observe({ operation }, reply.elapsedTime / 1_000);
+      // The calls of a batch that was accepted are counted one by one.
+      if (!isBatch || reply.statusCode !== 200)
+        onCall(operation, reply.statusCode, route !== undefined && isStream(route) ? undefined : reply.elapsedTime);
       done();
     },
   };

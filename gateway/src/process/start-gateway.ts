@@ -10,10 +10,11 @@ import { RheaError, withClosers, type Logger } from "@rhea/common";
 import { listenOn, openAuditLog } from "@rhea/common/env-node";
 import { startStatusServer } from "@rhea/rpc";
 import { createAuthenticator } from "../auth/create-authenticator.js";
-import { auditProblems, auditedRoutes } from "../http/audit.js";
+import { addBatchRoute } from "../batch/batch-route.js";
+import { auditCall, auditProblems, auditedRoutes } from "../http/audit.js";
 import { Exchanges } from "../http/exchange.js";
 import { addHealthChecks } from "../http/health.js";
-import { createHttpServer } from "../http/server.js";
+import { createHttpServer, logIfInternal } from "../http/server.js";
 import { ROUTES } from "../routes/index.js";
 import type { GatewayConfig } from "./config.js";
 import { createMetrics } from "./metrics.js";
@@ -41,6 +42,11 @@ export async function startGateway(config: GatewayConfig, logger: Logger): Promi
     if (audit !== undefined) app.addHook("onSend", auditProblems(audit));
     const metrics = createMetrics(exchanges, audit?.counts);
     app.addHook("onResponse", metrics.onResponse);
+    addBatchRoute(app, ROUTES, exchanges, ({ route, call, problem, status, message, reply }, { login, socket }) => {
+      if (audit !== undefined) auditCall(audit, route, { call, problem, login, socket, originalUrl: message.target });
+      logIfInternal(logger, route, problem);
+      metrics.onCall(route?.operation ?? "other", status, reply.elapsedTime);
+    });
     await closers.keep(app).ready();
     const routes = statusPages(exchanges, metrics.registry);
     const status = closers.keep(await startStatusServer({ address: config.statusAddress, routes }));

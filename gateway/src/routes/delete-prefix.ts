@@ -5,6 +5,7 @@
 import { Type } from "@sinclair/typebox";
 import { invalid } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
+import { withKey } from "../batch/sessions.js";
 import { bytesFields, bytesFromJson, exactlyOne, requireExactBytes } from "./fields.js";
 
 const FIELDS = bytesFields("prefix", "Every key that begins with this is deleted. It must not be empty.");
@@ -19,11 +20,11 @@ export const DELETE_PREFIX = defineRoute({
   body: Type.Object(FIELDS, { title: "Prefix", additionalProperties: false, allOf: [exactlyOne(FIELDS)] }),
   responses: { 204: { description: "The keys are deleted: atomically in each region, but not across regions." } },
   keys: ({ body }) => [{ prefix: bytesFromJson("prefix", body) }],
-  async handle({ kv, body, once }, { reply }) {
+  async handle({ kv, body, once }, { head }) {
     requireExactBytes(body, "body");
     const prefix = bytesFromJson("prefix", body);
     if (prefix.length === 0) throw invalid("the prefix is empty, which would delete every key: give at least one byte");
-    await kv.deleteRange({ prefix }, once);
-    reply.code(204);
+    await kv.deleteRange({ prefix }, withKey(once));
+    head.code(204);
   },
 });

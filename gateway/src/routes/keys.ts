@@ -44,16 +44,16 @@ export const KEY_ROUTES = [
       404: { description: "The key does not exist." },
       412: FAILED,
     },
-    async handle({ kv, key, headers }, { reply }) {
+    async handle({ kv, key, headers }, { head, reply }) {
       const { match, noneMatch } = preconditionsOf(headers);
       const entry = await kv.getEntry(key);
       if (entry === undefined) throw new Problem("NOT_FOUND", "the key does not exist");
       const { value, version, ttlMs } = entry;
       if (match !== undefined && !matches(match, version)) throw preconditionFailed(version);
-      reply.header("etag", `"${version}"`);
-      if (ttlMs !== undefined) reply.header("rhea-ttl-ms", ttlMs);
+      head.header("etag", `"${version}"`);
+      if (ttlMs !== undefined) head.header("rhea-ttl-ms", ttlMs);
       if (!matches(noneMatch, version)) return value;
-      reply.code(304);
+      head.code(304);
       // For HEAD, Fastify sends the result's length, which must be that of a 200.
       return reply.request.method === "HEAD" ? value : undefined;
     },
@@ -72,12 +72,12 @@ export const KEY_ROUTES = [
       404: { description: "With keepTtl=true: the key does not exist." },
       412: FAILED,
     },
-    async handle(call, { reply, config }) {
+    async handle(call, { head, config }) {
       const { kv, key, body, query } = call;
       const { version } = await writeConditionally(call, config.timeoutMs, (options) =>
         kv.putEntry(key, body, { ttlMs: query.ttlMs, keepTtl: query.keepTtl, ...options }),
       );
-      reply.code(204).header("etag", `"${version}"`);
+      head.code(204).header("etag", `"${version}"`);
     },
   }),
   defineRoute({
@@ -104,7 +104,7 @@ export const KEY_ROUTES = [
       404: { description: "The key does not exist." },
       412: FAILED,
     },
-    async handle(call, { reply, config }) {
+    async handle(call, { head, config }) {
       await writeConditionally(call, config.timeoutMs, ({ version, ...options } = {}) =>
         call.kv.renew(call.key, {
           ...options,
@@ -112,7 +112,7 @@ export const KEY_ROUTES = [
           ...(typeof version === "string" && { version }),
         }),
       );
-      reply.code(204);
+      head.code(204);
     },
   }),
   defineRoute({
@@ -123,9 +123,9 @@ export const KEY_ROUTES = [
     summary: "Delete a key",
     retry: RETRY_WRITE,
     responses: { 204: { description: "The key is absent now, whether or not it existed." }, 412: FAILED },
-    async handle(call, { reply, config }) {
+    async handle(call, { head, config }) {
       await writeConditionally(call, config.timeoutMs, (options) => call.kv.delete(call.key, options));
-      reply.code(204);
+      head.code(204);
     },
   }),
 ];

@@ -4,16 +4,20 @@ import {
   IDEMPOTENCY,
   LOCK_LIMITS,
   idempotentCallsOf,
+  isSessionWrite,
   type IdempotentLockOptions,
   type IdempotentLockResult,
 } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
+import { idOf } from "../batch/sessions.js";
 import { shuttingDown } from "../http/exchange.js";
-import { Problem } from "../http/problem.js";
+import { Problem, invalid } from "../http/problem.js";
 import { defineRoute, type Call } from "../http/route.js";
 import { KEY_QUERY, bytesFields, bytesToJson, queryBytes, text } from "./fields.js";
 
 const ON_LOCK = { path: "/v1/locks/{key}", keys: ({ key }: Call) => [key] };
+
+const MAX_WAIT_MS = 60_000;
 
 const LEASE = Type.Integer({
   minimum: LOCK_LIMITS.minLeaseMs,
@@ -35,15 +39,21 @@ export function ownerToJson({ fencingToken, remainingMs, context }: LockOwner): 
   return { fencingToken, remainingMs, ...bytesToJson("context", context) };
 }
 
+const untilAborted = <T>(wait: Promise<T>): Promise<T> =>
+  wait.catch((error: unknown) => {
+    throw RheaError.from(error).code === "CANCELLED" ? shuttingDown() : error;
+  });
+
 /** The first attempt has the client's whole timeout, however short `waitMs` is. */
-async function acquire({ kv, key, once }: Call, options: IdempotentLockOptions): Promise<IdempotentLockResult> {
-  const idempotencyKey = once?.[IDEMPOTENCY];
-  if (idempotencyKey !== undefined)
-    return idempotentCallsOf(kv)
-      .lock(idempotencyKey, key, options)
-      .catch((error: unknown) => {
-        throw RheaError.from(error).code === "CANCELLED" && options.signal?.aborted === true ? shuttingDown() : error;
-      });
+async function acquire(
+  { kv, key, once }: Call,
+  options: Omit<IdempotentLockOptions, "acquirer">,
+): Promise<IdempotentLockResult> {
+  const identity = once?.[IDEMPOTENCY];
+  if (isSessionWrite(identity) && options.waitMs > 0)
+    throw invalid("a session waits with GET /v1/wait-lock, not waitMs");
+  if (identity !== undefined)
+    return untilAborted(idempotentCallsOf(kv).lock(identity, key, { ...options, acquirer: idOf(identity) }));
   const { leaseMs, waitMs, context, signal } = options;
   const lock = kv.lock(key, { leaseMs });
   if (await lock.tryLock({ context })) return lock.detach();
@@ -69,7 +79,7 @@ export const LOCK_ROUTES = [
     query: {
       leaseMs: LEASE,
       waitMs: Type.Optional(
-        Type.Integer({ minimum: 0, maximum: 60_000, description: "How long to wait for a held lock; default 0." }),
+        Type.Integer({ minimum: 0, maximum: MAX_WAIT_MS, description: "How long to wait for a held lock; default 0." }),
       ),
       context: text(`Shown to those who read the lock; up to ${LOCK_LIMITS.contextBytes} bytes.`),
       ...KEY_QUERY,
@@ -95,6 +105,37 @@ export const LOCK_ROUTES = [
       // The caller counts `validMs` from when it sent the request, so the time spent here is added, rounded down.
       const validMs = result.remainingMs === 0 ? 0 : Math.floor(performance.now() - startMs) + result.remainingMs;
       return { handle: result.handle, fencingToken, validMs };
+    },
+  }),
+  defineRoute({
+    ...ON_LOCK,
+    operation: "waitForLock",
+    method: "GET",
+    path: "/v1/wait-lock/{key}",
+    isWrite: false,
+    isWait: true,
+    summary: "Wait until a lock is free",
+    retry: "Safe.",
+    query: {
+      waitMs: Type.Integer({ minimum: 1, maximum: MAX_WAIT_MS, description: "How long to wait." }),
+      waitedMs: Type.Optional(
+        Type.Integer({
+          format: "int64",
+          minimum: 0,
+          maximum: Number.MAX_SAFE_INTEGER,
+          description: "The time since your first attempt; default 0. The longest waiter is woken first.",
+        }),
+      ),
+      ...KEY_QUERY,
+    },
+    responses: {
+      204: { description: "The lock seems free, and it is your turn to try." },
+      409: { description: "It is still held. Wait again." },
+    },
+    async handle({ kv, key, query: { waitMs, waitedMs = 0 } }, exchange) {
+      const wait = idempotentCallsOf(kv).waitUntilFree(key, waitedMs, { waitMs, signal: exchange.signal() });
+      if (!(await untilAborted(wait))) throw new Problem("LOCK_HELD", `the lock is still held after ${waitMs} ms`);
+      exchange.head.code(204);
     },
   }),
   defineRoute({
@@ -127,10 +168,10 @@ export const LOCK_ROUTES = [
       204: { description: "The lock is free." },
       409: { description: "The grant had already expired or been released." },
     },
-    async handle({ kv, key, query, once }, { reply }) {
+    async handle({ kv, key, query, once }, { head }) {
       if (!(await kv.releaseLock(key, query.handle, once)))
         throw new Problem("LOCK_LOST", "this handle does not hold the lock: it has expired or was released");
-      reply.code(204);
+      head.code(204);
     },
   }),
   defineRoute({

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { RheaError, type RheaClient, type VersionCondition } from "@rhea/client";
 import { toLatin1, KeyedQueue } from "@rhea/common";
-import { IDEMPOTENCY, type IdempotencyKey, type IdempotentOptions } from "@rhea/proto";
+import { IDEMPOTENCY, isSessionWrite, type IdempotencyKey, type IdempotentOptions } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { Problem, invalid } from "../http/problem.js";
 import type { Call } from "../http/route.js";
@@ -103,7 +103,18 @@ export function writeConditionally<T>(call: Call, timeoutMs: number, write: Writ
   const { match, noneMatch } = preconditionsOf(call.headers);
   if (match === undefined && noneMatch === undefined) return write(call.once);
   if (match === undefined && noneMatch === "*") return write({ ...call.once, version: null });
+  const only = noneMatch === undefined && match !== "*" && match?.length === 1 ? match[0] : undefined;
   const [deadlineMs, idempotencyKey] = [performance.now() + timeoutMs, call.once?.[IDEMPOTENCY]];
+  // The client refuses a tag that is not a version, but in HTTP it simply does not match.
+  const ifVersion = (version: string, otherwise: () => Promise<T>): Promise<T> =>
+    write({ ...call.once, version }).catch((error: unknown) => {
+      if (RheaError.from(error).code === "INVALID_ARGUMENT") return otherwise();
+      throw error;
+    });
+  if (isSessionWrite(idempotencyKey)) {
+    if (only === undefined) throw invalid("give one condition: a version, or that the key is absent");
+    return ifVersion(only, () => write({ ...call.once, version: NO_VERSION }));
+  }
   const readThenWrite = async (): Promise<T> => {
     while (performance.now() < deadlineMs) {
       const version = (await call.kv.getEntry(call.key))?.version ?? null;
@@ -122,11 +133,5 @@ export function writeConditionally<T>(call: Call, timeoutMs: number, write: Writ
     }
     throw new Problem("SERVER_BUSY", `other writes kept changing the key for ${timeoutMs} ms, so nothing was written`);
   };
-  const only = noneMatch === undefined && match !== "*" && match?.length === 1 ? match[0] : undefined;
-  if (only === undefined) return serialized(call, readThenWrite);
-  return write({ ...call.once, version: only }).catch((error: unknown) => {
-    // The client refuses a tag that is not a version, but in HTTP it simply does not match.
-    if (RheaError.from(error).code === "INVALID_ARGUMENT") return readThenWrite();
-    throw error;
-  });
+  return only === undefined ? serialized(call, readThenWrite) : ifVersion(only, readThenWrite);
 }

@@ -48,9 +48,9 @@ export const SEQUENCE_ROUTES = [
     summary: "Reset a sequence",
     retry: "Not safe while others take numbers, which would be given out again.",
     responses: { 204: { description: "It restarts at 0." } },
-    async handle({ kv, key, once }, { reply }) {
+    async handle({ kv, key, once }, { head }) {
       await kv.resetSequence(key, once);
-      reply.code(204);
+      head.code(204);
     },
   }),
 ];

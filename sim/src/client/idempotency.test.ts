@@ -1,7 +1,7 @@
 /** Requests with idempotency keys that two clients repeat, as two gateways would. */
 import assert from "node:assert/strict";
 import { RheaError, createClient, type RheaClient } from "@rhea/client";
-import { IDEMPOTENCY, idempotentCallsOf, type IdempotentOptions } from "@rhea/proto";
+import { IDEMPOTENCY, type IdempotentOptions } from "@rhea/proto";
 import { finishCall, leaderOf, regionsOf, retryUntilAccepted, splitAt, waitFor } from "../merges/merge-context.js";
 import { createSimContext } from "../world/context.js";
 import { isConverged } from "../world/invariants.js";
@@ -25,10 +25,7 @@ async function start(idleMs = 600_000) {
   assert.ok(await splitAt(cluster, "m"));
   const request = (write: Write) => {
     const key = { id: rng.bytes(16), issuedAt: Math.floor(clock.wallMs()), fingerprint: rng.bytes(8) };
-    return async (kv: RheaClient, timeoutMs?: number) => {
-      await idempotentCallsOf(kv).claim(key);
-      return write(kv, { [IDEMPOTENCY]: key, timeoutMs });
-    };
+    return (kv: RheaClient, timeoutMs?: number) => write(kv, { [IDEMPOTENCY]: key, timeoutMs });
   };
   const merge = async () => {
     const { regionId } = regionsOf(cluster)[0]!;

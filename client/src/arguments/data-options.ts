@@ -252,6 +252,8 @@ export const SCAN_PAGE = shape(
   {
     ...RANGE_FIELDS,
     cursor: [unchecked, "continue pageToken next"],
+    remaining: unchecked,
+    readOnlySafe: boolean,
     limit: SCAN_FIELDS.limit,
     versions: SCAN_FIELDS.versions,
     returnValue: boolean,
@@ -264,7 +266,11 @@ export const SCAN_PAGE = shape(
   },
   [
     ...SCANS,
-    { names: "readFrom readOnlySafe maxStalenessMs", advice: "pages are read from leaders", when: () => true },
+    {
+      names: "readFrom maxStalenessMs",
+      advice: "pages are read from leaders, unless readOnlySafe is false",
+      when: () => true,
+    },
   ],
 );
 

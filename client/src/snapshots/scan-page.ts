@@ -10,6 +10,7 @@ import { entryOf, planScan, type Entry, type KeyEntry, type KeysOnly, type ScanP
 import { MAX_BUF_SIZE, readCurrentPage, readPageAt, restAfter, type Page } from "../calls/scan-pages.js";
 import type { Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
+import { wantsOneInstant } from "../read-mode.js";
 import { encodeRangeToken, rangeUpTo, summarize } from "../transactions/range-check.js";
 import { encodePosition } from "../watch/position.js";
 import { decodeCursor, encodeCursor, type Cursor, type PagedScan } from "./cursor.js";
@@ -29,6 +30,13 @@ const RELEASE_DELAY_MS = 5_000;
 export interface ScanPageOptions extends SnapshotScanOptions {
   /** Entries at most: 1 to 10,000, default 1,000. A page also ends once it has 4 MiB. */
   readonly limit?: number | undefined;
+  /**
+   * How many entries the caller still wants, with those of this page; default all. The page that reaches that number
+   * is the last, so the stores need not hold the instant for a reader who will not return.
+   */
+  readonly remaining?: number | undefined;
+  /** Default true. False: any replica answers, also without a quorum, and the pages are not `consistent`. */
+  readonly readOnlySafe?: boolean | undefined;
   /** From the page before, which any client of the same user may have read. */
   readonly cursor?: string | undefined;
   /** Default false. True: from the end to the start. */
@@ -65,18 +73,23 @@ export interface ScanPageCalls {
   scanPage(options?: ScanPageOptions): Promise<ScanPage>;
 }
 
-/** `last`: the key of the last entry, if another page follows. */
-function pageOf({ cluster: { clusterId } }: CallContext, scan: PagedScan, entries: Entry[], last?: Buffer): ScanPage {
+interface PagePlan extends ScanPlan {
+  readonly remaining: number;
+}
+
+/** `last`: the key of the last entry, if the range has more. */
+function pageOf(ctx: CallContext, scan: PagedScan, entries: Entry[], last?: Buffer, wantsMore = false): ScanPage {
+  const { clusterId } = ctx.cluster;
   const summary = scan.summary && summarize(entries, scan.summary);
   return {
     entries,
     ...(scan.forWatch && { position: encodePosition(positionOf(scan.parts), clusterId) }),
     ...(summary && { rangeToken: encodeRangeToken(clusterId, rangeUpTo(scan, scan.reverse, last), summary) }),
-    ...(last && { cursor: encodeCursor({ ...scan, summary, clusterId, lastKey: toLatin1(last) }) }),
+    ...(last && wantsMore && { cursor: encodeCursor({ ...scan, summary, clusterId, lastKey: toLatin1(last) }) }),
   };
 }
 
-async function readPage(call: ReadCall, plan: ScanPlan, scan: PagedScan, from: Range | undefined): Promise<ScanPage> {
+async function readPage(call: ReadCall, plan: PagePlan, scan: PagedScan, from: Range | undefined): Promise<ScanPage> {
   const { parts } = scan;
   const withVersions = plan.withVersions || scan.summary !== null;
   const entries: Entry[] = [];
@@ -97,7 +110,7 @@ async function readPage(call: ReadCall, plan: ScanPlan, scan: PagedScan, from: R
     for (const row of read.rows.filter(groups.isVisible)) {
       const last = entries.at(-1);
       if (last !== undefined && (entries.length === plan.limit || bytes >= PAGE_BYTES))
-        return pageOf(call.ctx, scan, entries, last.key);
+        return pageOf(call.ctx, scan, entries, last.key, entries.length < plan.remaining);
       entries.push(entryOf(call.ctx, row, plan.isKeysOnly));
       bytes += row.key.length + row.value.length;
     }
@@ -106,8 +119,9 @@ async function readPage(call: ReadCall, plan: ScanPlan, scan: PagedScan, from: R
   return pageOf(call.ctx, scan, entries);
 }
 
-async function firstPage(call: ReadCall, plan: ScanPlan, options: ScanPageOptions): Promise<ScanPage> {
-  const { consistent = true, forWatch = false, reverse = false } = options;
+async function firstPage(call: ReadCall, plan: PagePlan, options: ScanPageOptions): Promise<ScanPage> {
+  const { forWatch = false, reverse = false } = options;
+  const consistent = wantsOneInstant(options, plan.mode);
   if (forWatch && !consistent) throw new RheaError("INVALID_ARGUMENT", "option forWatch needs consistent pages");
   const range = { start: plan.start, end: plan.end };
   const summary = options.forTransaction === true ? new RangeDigest().summary() : null;
@@ -131,11 +145,13 @@ function requireSameScan(cursor: Cursor, plan: ScanPlan, options: ScanPageOption
       : (["reverse", "consistent", "forWatch", "forTransaction"] as const).find(
           (name) => options[name] === !fixed[name],
         );
+  if (plan.mode.stale && fixed.consistent)
+    throw new RheaError("INVALID_ARGUMENT", "option cursor: it is of consistent pages, which cannot be read stale");
   if (changed !== undefined)
     throw new RheaError("INVALID_ARGUMENT", `option cursor: ${changed} must be as for the first page, or left out`);
 }
 
-async function nextPage(call: ReadCall, plan: ScanPlan, options: ScanPageOptions): Promise<ScanPage> {
+async function nextPage(call: ReadCall, plan: PagePlan, options: ScanPageOptions): Promise<ScanPage> {
   const { ctx } = call;
   const cursor = decodeCursor(options.cursor);
   requireSameScan(cursor, plan, options);
@@ -176,7 +192,8 @@ export function createScanPageCalls(ctx: CallContext): ScanPageCalls {
     scanPage: (options = {}) =>
       ReadCall.run(ctx, "scan", options, (call) => {
         const limit = integerOption(options.limit, "limit", DEFAULT_LIMIT, 1, MAX_BUF_SIZE);
-        const plan = planScan(ctx, { ...options, limit }, false);
+        const remaining = integerOption(options.remaining, "remaining", Infinity, 1, Number.MAX_SAFE_INTEGER);
+        const plan = { ...planScan(ctx, { ...options, limit: Math.min(limit, remaining) }, false), remaining };
         ctx.sender.requireCapacity(1);
         return (options.cursor === undefined ? firstPage : nextPage)(call, plan, options);
       }),

@@ -10,7 +10,7 @@ export const KEY_PARAMETER = Type.String({
   description: `The rest of the path, percent-decoded: any 1 to ${LIMITS.keyBytes} bytes, including slashes.`,
 });
 
-const RETRY_AFTER = { "Retry-After": Type.Integer({ description: "Seconds to wait." }) };
+const RETRY_AFTER = { "Retry-After": Type.Integer({ format: "int32", description: "Seconds to wait." }) };
 
 /** The errors that any route can have. */
 export const COMMON_RESPONSES: Readonly<Record<number, RouteResponse>> = {
@@ -88,6 +88,15 @@ function headOf(route: Route): object {
   };
 }
 
+/** Generators make an integer without a format 32 bits wide, so only one with a low maximum may lack it. */
+function withIntegerFormats(node: unknown): unknown {
+  if (Array.isArray(node)) return node.map(withIntegerFormats);
+  if (typeof node !== "object" || node === null) return node;
+  const fields = node as Readonly<Record<string, unknown>>;
+  const isWide = fields["type"] === "integer" && !(Number(fields["maximum"]) < 2 ** 31);
+  return { ...(isWide && { format: "int64" }), ...mapValues(fields, withIntegerFormats) };
+}
+
 export function openApiDocument(routes: readonly Route[], scheme: "http" | "https"): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) {
@@ -99,11 +108,11 @@ export function openApiDocument(routes: readonly Route[], scheme: "http" | "http
     openapi: "3.1.0",
     info: { title: "Rhea", version: "1", description: "The HTTP API of Rhea's native keys." },
     security: scheme === "https" ? [{ serviceAccount: [] }, { certificate: [] }] : [],
-    paths,
-    components: {
+    paths: withIntegerFormats(paths),
+    components: withIntegerFormats({
       schemas: { Problem: PROBLEM },
       responses: mapValues(COMMON_RESPONSES, responseOf),
       securitySchemes: { serviceAccount: { type: "http", scheme: "bearer" }, certificate: { type: "mutualTLS" } },
-    },
+    }),
   };
 }

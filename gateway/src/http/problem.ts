@@ -39,11 +39,13 @@ export const PROBLEM_TYPE = "application/problem+json";
 export const PROBLEM = Type.Object(
   {
     title: Type.String({ description: "The status in words." }),
-    status: Type.Integer({ description: "The HTTP status." }),
+    status: Type.Integer({ format: "int32", description: "The HTTP status." }),
     code: Type.String({ description: "A stable name for the cause." }),
     detail: Type.String({ description: "The cause, for people." }),
     maybeApplied: Type.Boolean({ description: "False: the request changed nothing. True: its outcome is unknown." }),
-    failedCheck: Type.Optional(Type.Integer({ description: "For a transaction: the index of a check that failed." })),
+    failedCheck: Type.Optional(
+      Type.Integer({ format: "int32", description: "For a transaction: the index of a check that failed." }),
+    ),
   },
   { title: "Problem" },
 );

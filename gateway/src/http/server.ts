@@ -40,7 +40,8 @@ function handlerOf(route: Route, exchanges: Exchanges): RouteHandlerMethod {
       exchange.holdResponse(route, payload.length);
       reply.raw.setTimeout(exchanges.config.clientTimeoutMs);
     }
-    reply.type(payload === result ? "application/octet-stream" : "application/json");
+    if (!reply.hasHeader("content-type"))
+      reply.type(payload === result ? "application/octet-stream" : "application/json");
     return payload;
   };
 }

@@ -25,6 +25,8 @@ export const KEEP_TTL = flag(
 );
 export const TTL_LEFT = Type.Optional(Type.Integer({ description: "The ms until the key expires, if it does." }));
 
+export const STALE = flag("Any replica answers, also without a quorum. The result can be arbitrarily old.");
+
 /** The parameters of every route with a `{key}`. */
 export const KEY_QUERY = {
   keyEncoding: Type.Optional(Type.Literal("base64url", { description: "Decodes the key in the path." })),

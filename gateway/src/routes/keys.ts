@@ -3,7 +3,7 @@ import { LIMITS } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute, type Call } from "../http/route.js";
-import { KEEP_TTL, KEY_QUERY, TTL, TTL_LEFT } from "./fields.js";
+import { KEEP_TTL, KEY_QUERY, STALE, TTL, TTL_LEFT } from "./fields.js";
 import {
   PRECONDITION_HEADERS,
   matches,
@@ -38,15 +38,16 @@ export const KEY_ROUTES = [
     isWrite: false,
     summary: "Read a key",
     retry: "Safe.",
+    query: { stale: STALE, ...KEY_QUERY },
     responses: {
       200: { description: "The key exists.", body: VALUE, headers: { ...ETAG, "Rhea-Ttl-Ms": TTL_LEFT } },
       304: { description: "The key has a version in If-None-Match." },
       404: { description: "The key does not exist." },
       412: FAILED,
     },
-    async handle({ kv, key, headers }, { head, reply }) {
+    async handle({ kv, key, query, headers }, { head, reply }) {
       const { match, noneMatch } = preconditionsOf(headers);
-      const entry = await kv.getEntry(key);
+      const entry = await kv.getEntry(key, query.stale === true ? { readOnlySafe: false } : undefined);
       if (entry === undefined) throw new Problem("NOT_FOUND", "the key does not exist");
       const { value, version, ttlMs } = entry;
       if (match !== undefined && !matches(match, version)) throw preconditionFailed(version);

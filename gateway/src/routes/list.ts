@@ -2,8 +2,10 @@
 import { TRANSACTION_LIMITS } from "@rhea/client";
 import { Type } from "@sinclair/typebox";
 import { resumable } from "../http/connections.js";
+import { invalid } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
-import { KEY_FIELDS, RANGE_QUERY, TTL_LEFT, bytesFields, bytesToJson, flag, rangeOf, text } from "./fields.js";
+import { KEY_FIELDS, RANGE_QUERY, STALE, TTL_LEFT, bytesFields, bytesToJson, flag, rangeOf, text } from "./fields.js";
+import { PAGE_TYPE, encodePage } from "./page-format.js";
 
 const ENTRY = Type.Object(
   {
@@ -41,12 +43,20 @@ export const LIST = defineRoute({
         description: "Entries per page; default 1000. A page also ends once it has 4 MiB.",
       }),
     ),
+    remaining: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: Number.MAX_SAFE_INTEGER,
+        description: "How many entries are still wanted; default all. The page that reaches this number is the last.",
+      }),
+    ),
     cursor: text("From the page before. Keep the other parameters."),
     keysOnly: flag("Leaves out the values."),
     reverse: flag("Lists from the end to the start."),
     consistent: flag(
-      "Default true: all pages show one instant, and a cursor lasts 60 s. False: each page shows the current state.",
+      "Default true, unless stale: all pages show one instant, and a cursor lasts 60 s. False: each page shows the current state.",
     ),
+    stale: STALE,
     forWatch: flag("Adds a position to the response."),
     previous: flag("With forWatch: a watch from the position can ask for previous values."),
     forTransaction: flag("Adds a rangeToken to the response."),
@@ -57,14 +67,22 @@ export const LIST = defineRoute({
     413: { description: `With forTransaction: the pages have more than ${TRANSACTION_LIMITS.rangeKeys} keys.` },
   },
   keys: ({ query }) => [rangeOf(query)],
-  async handle({ kv, query: { keysOnly = false, ...query } }) {
+  async handle({ kv, headers, query: { keysOnly = false, stale = false, ...query } }, { reply }) {
+    if (stale && (query.consistent === true || query.forWatch === true))
+      throw invalid("a stale list is not of one instant: leave out stale, or consistent and forWatch");
     // The query is passed through, so its parameters must keep the names of the client's options.
     const { entries, cursor, position, rangeToken } = await kv.scanPage({
       ...query,
       ...rangeOf(query),
       returnValue: !keysOnly,
       versions: true,
+      readOnlySafe: !stale,
     });
+    const rest = { cursor: cursor && resumable(cursor), position: position && resumable(position), rangeToken };
+    if (headers.accept?.includes(PAGE_TYPE) === true) {
+      reply.type(PAGE_TYPE);
+      return encodePage(rest, entries);
+    }
     return {
       entries: entries.map(({ key, value, version, ttlMs }) => ({
         ...bytesToJson("key", key),
@@ -72,9 +90,7 @@ export const LIST = defineRoute({
         version,
         ttlMs,
       })),
-      cursor: cursor && resumable(cursor),
-      position: position && resumable(position),
-      rangeToken,
+      ...rest,
     };
   },
 });

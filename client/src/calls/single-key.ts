@@ -1,8 +1,8 @@
 /**
  * The single-key calls (get, put, ...). They are the hot path: a plain get or put allocates one promise and no timer.
  */
-import { RheaError, toLatin1 } from "@rhea/common";
-import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
+import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { CommandKind, ReadKind, isIdempotencyKey, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import {
   DEFAULT_MAX_OUTSTANDING,
@@ -136,11 +136,11 @@ function checkStep(step: number): number {
 const hasVersion = <T extends object>(options: T | undefined): options is T & { readonly version: unknown } =>
   options !== undefined && "version" in options;
 
-function entryOf({ cluster }: CallContext, result: KvResult): VersionedEntry | undefined {
+function entryOf({ cluster }: CallContext, result: KvResult, { routeKey }: Operation): VersionedEntry | undefined {
   const [row] = readResult(result).entries;
   if (row === undefined) return undefined;
   const entry = {
-    key: detach(row.key),
+    key: fromLatin1(routeKey),
     value: detach(row.value),
     version: encodeVersion(cluster.clusterId, row.revision),
   };
@@ -155,9 +155,17 @@ function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
       const bytes = encodeKey(key);
       const routeKey = toLatin1(bytes);
       const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
-      const request = { kind, key: bytes, stale, maxStalenessMs };
-      if (kind === ReadKind.READ_MULTI_GET) Object.assign(request, { keys: [bytes], withRevisions: true });
-      const packEntry = kind === ReadKind.READ_GET && !stale && !maxStalenessMs ? request : undefined;
+      const withRevisions = kind === ReadKind.READ_MULTI_GET;
+      const request = {
+        kind,
+        key: bytes,
+        keys: withRevisions ? [bytes] : undefined,
+        withRevisions,
+        stale,
+        maxStalenessMs,
+      };
+      const packEntry =
+        (kind === ReadKind.READ_GET || withRevisions) && !stale && !maxStalenessMs ? request : undefined;
       const init = {
         name,
         routeKey,
@@ -203,7 +211,8 @@ function createWrite(ctx: CallContext, priority: "normal" | "sheddable"): Write 
         ttlMs: value === undefined ? undefined : ttlOf(options),
         clearTtl: UPDATES.has(kind) && clearsTtl(options),
       } satisfies CommandBody;
-      const isPlainPut = kind === CommandKind.CMD_PUT && context.ttlMs === undefined && !idempotencyOf(options);
+      const isPlainPut =
+        kind === CommandKind.CMD_PUT && context.ttlMs === undefined && !isIdempotencyKey(idempotencyOf(options));
       const packEntry = isPlainPut && fitsPack(context) ? context : undefined;
       const routeKey = toLatin1(bytes);
       submit(
@@ -224,10 +233,11 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
   const priority = ctx.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
   const write = createWrite(ctx, priority);
   const read = createRead(ctx, priority);
+  const decodeEntry: Decode<VersionedEntry | undefined> = (result, operation) => entryOf(ctx, result, operation);
 
   return {
     get: (key, options) => read("get", ReadKind.READ_GET, key, decodeValue, options),
-    getEntry: (key, options) => read("getEntry", ReadKind.READ_MULTI_GET, key, (found) => entryOf(ctx, found), options),
+    getEntry: (key, options) => read("getEntry", ReadKind.READ_MULTI_GET, key, decodeEntry, options),
     containsKey: (key, options) => read("containsKey", ReadKind.READ_CONTAINS_KEY, key, decodeExists, options),
     put: (key, value, options) =>
       options?.keepTtl === true || hasVersion(options)

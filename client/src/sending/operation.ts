@@ -61,6 +61,8 @@ export interface AttemptConnection {
 export interface PackEntry {
   readonly key: Uint8Array;
   readonly value?: Uint8Array | undefined;
+  /** For a get that also returns the version and TTL. */
+  readonly withRevisions?: boolean;
 }
 
 /** A store's response. `decoded`: for a put of a pack, in place of `commandResult`. */

@@ -18,7 +18,6 @@ import {
 } from "@rhea/common";
 import {
   KvMethods,
-  MIN_LEVEL,
   tooOldError,
   PROTOCOL_VERSION,
   idInPack,
@@ -142,8 +141,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   #longPolls = 0;
   /** The number of calls in each unanswered pack, by its request id. The calls themselves are in `#inflight`. */
   readonly #packs = new Map<number, number>();
-  /** Whether the store has said that the cluster takes packs. */
-  #takesPacks = false;
+  /** The cluster's level, which decides what is packed; 0 until the store has said it. */
+  #featureLevel = 0;
   /** When the pending ping should have reached the store; undefined if none is pending. */
   #pingedMs: number | undefined;
   #atPing = NO_TRAFFIC;
@@ -290,7 +289,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     const lost = [...this.#inflight.values()];
     this.#inflight.clear();
     this.#packs.clear();
-    this.#takesPacks = false;
+    this.#featureLevel = 0;
     this.#longPolls = 0;
     const queued = this.#takeQueue();
     for (const operation of lost) this.#lose(operation, error, true);
@@ -394,7 +393,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   /** Also registers the operations as in flight. */
   #encode({ route, operations, timeoutMs }: Group): RegionOperationsInit {
     this.stats.operations += operations.length;
-    const packs = this.#takesPacks ? intoPacks(operations) : operations.map((operation) => [operation]);
+    const packs = intoPacks(operations, this.#featureLevel);
     const requests = packs.map((calls) => {
       const [first] = calls;
       const request = first !== undefined && calls.length === 1 ? requestOf(first, route) : this.#pack(calls);
@@ -461,7 +460,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
       this.reset(tooOldError(`the store at ${this.address}`));
       return;
     }
-    this.#takesPacks ||= message.featureLevel >= MIN_LEVEL;
+    this.#featureLevel = Math.max(this.#featureLevel, message.featureLevel);
     for (const result of message.results) {
       const calls = this.#packs.get(result.id);
       if (calls === undefined) this.#deliver(result.id, result);

@@ -1,4 +1,5 @@
 /** gateway: the HTTP API of the native keys, on the public client. The process is `rhea-gateway`. It keeps no data. */
+export { BATCH_TYPE, parseBatch } from "./batch/format.js";
 export { COMMON_RESPONSES, KEY_PARAMETER } from "./http/openapi.js";
 export { PROBLEM, STATUSES } from "./http/problem.js";
 export { createMetrics } from "./process/metrics.js";

@@ -43,6 +43,12 @@ describe("the gateway's audit log @slow", function () {
     assert.deepEqual(await lines(), ["put read ok", "get read ok", "transaction read ok"]);
   });
 
+  it("has a line for each write of a batch", async () => {
+    const put = (key: string, fields = "") => `PUT /v1/kv/${key} ${SECRET.length}${fields}\n${SECRET}`;
+    await gateway.send("POST /v1/batch", `${put("a")}GET /v1/kv/a 0\n${put("x", " if-match:v1-zzz")}`);
+    assert.deepEqual((await lines()).sort(), ["put a ok", "put x condition_failed"]);
+  });
+
   it("has each write with the keys that it changes, and no read", async () => {
     await gateway.send("PUT /v1/kv/a%FF", SECRET);
     await gateway.untilMetric(/^rhea_gateway_audit_lines_total 1$/m);

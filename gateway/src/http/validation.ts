@@ -13,7 +13,7 @@ const BINDING_HEADERS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Co
 /** Parsing takes a hundred bytes of memory for each `{},`. No valid body comes near this. */
 const MAX_JSON_TOKENS = 50_000;
 
-const ajv = new Ajv({ verbose: true, strict: false, meta: false, validateSchema: false });
+const ajv = new Ajv({ verbose: true, strict: false, meta: false, validateSchema: false, validateFormats: false });
 
 function unknownName(what: string, name: string, known: object): string {
   return `${what} ${JSON.stringify(name.slice(0, 80))}; known: ${Object.keys(known).join(", ") || "none"}`;

@@ -28,9 +28,11 @@ type Config struct {
 	Timeout time.Duration
 	// Logger is warned of outages that a watch or a wait for a lock outlasts. Default: slog.Default().
 	Logger *slog.Logger
+	// Trace, if set, is told of each request.
+	Trace Trace
 }
 
-// Client is safe for concurrent use.
+// Client is safe for concurrent use. Share one, because it sends concurrent calls together.
 type Client struct {
 	endpoints   []string
 	failures    atomic.Uint64 // selects the endpoint
@@ -40,6 +42,11 @@ type Client struct {
 	logger      *slog.Logger
 	lifetime    context.Context
 	close       context.CancelCauseFunc
+	trace       Trace
+	sessions    sessions
+	calls       queue
+	renewals    queue // so that no backlog of calls costs a lease
+	lockWaiters lockWaiters
 }
 
 // New checks the configuration. It does not connect.
@@ -51,6 +58,7 @@ func New(config Config) (*Client, error) {
 		return nil, invalid("Config.Timeout is negative")
 	}
 	c := &Client{timeout: cmp.Or(config.Timeout, 30*time.Second), logger: cmp.Or(config.Logger, slog.Default())}
+	c.trace, c.calls.client, c.renewals.client, c.lockWaiters.queues = config.Trace, c, c, map[string]*lockQueue{}
 	for _, endpoint := range config.Endpoints {
 		u, err := url.Parse(endpoint)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(endpoint, "?#@,") {
@@ -69,6 +77,7 @@ func New(config Config) (*Client, error) {
 		Transport: &http.Transport{
 			DialContext:         dialer.DialContext,
 			DialTLSContext:      c.credentials.dialTLS,
+			DisableCompression:  true,
 			MaxIdleConnsPerHost: 64,
 			IdleConnTimeout:     30 * time.Second,
 		},

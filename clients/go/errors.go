@@ -54,6 +54,8 @@ type Error struct {
 	temporary  bool
 	retryAfter time.Duration
 	cause      error
+	// Of SESSION_EXPIRED.
+	issueAtMs, rememberedMs int64
 }
 
 func (e *Error) Error() string {

@@ -3,6 +3,7 @@ package rhea
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -45,9 +46,10 @@ func TestALockIsNotRetriedUnderALostLease(t *testing.T) {
 func TestKeepAliveDoesNotDenyItsWriteIfTheFirstRenewalFails(t *testing.T) {
 	const ttl = 100 * time.Millisecond
 	kv := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == "PUT" && strings.HasPrefix(r.URL.Path, "/v1/kv/") {
+		if body, _ := io.ReadAll(r.Body); strings.HasPrefix(string(body), "PUT /v1/kv/") {
 			<-time.After(ttl) // a response this late makes the client renew first
-			w.Header().Set("ETag", `"v"`)
+			w.Header().Set("Content-Type", batchType)
+			io.WriteString(w, "0 204 0 etag:\"v\"\n")
 			return
 		}
 		http.Error(w, `{"code":"PERMISSION_DENIED","status":403}`, http.StatusForbidden)

@@ -128,7 +128,7 @@ func (c *Client) stream(ctx context.Context, r *request, turn uint64, visit func
 			return connectionError(err, false)
 		}
 		if next.name == "problem" {
-			if failure = parseProblem(next.data); failure == nil {
+			if failure = parseProblem(next.data, ""); failure == nil {
 				failure = unexpected(opened, next.data)
 			}
 			return failure

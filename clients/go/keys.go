@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/url"
-	"regexp"
 	"strconv"
 	"time"
 )
@@ -50,44 +49,47 @@ func KeepTTL() PutOption { return parameter{"keepTtl", "true"} }
 // NoTTL makes the key permanent, also in a put with [IfVersion].
 func NoTTL() PutOption { return parameter{"keepTtl", "false"} }
 
-// A proxy that compresses may add W/ or a suffix.
-var etag = regexp.MustCompile(`^(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"$`)
-
-func (r *response) version() Version {
-	return Version(etag.ReplaceAllString(r.header.Get("ETag"), "$1"))
-}
-
 // Get reads a key linearizably. It fails with [ErrNotFound] if the key does not exist.
 func (c *Client) Get(ctx context.Context, key string) (Entry, error) {
-	got, err := c.do(ctx, keyRequest("GET", "kv", key))
+	return c.get(ctx, keyRequest("GET", "kv", key))
+}
+
+// GetStale is like [Client.Get], but any replica answers, even while its region has no quorum. The entry may be of
+// any age.
+func (c *Client) GetStale(ctx context.Context, key string) (Entry, error) {
+	r := keyRequest("GET", "kv", key)
+	r.query.Set("stale", "true")
+	return c.get(ctx, r)
+}
+
+func (c *Client) get(ctx context.Context, r *request) (Entry, error) {
+	got, err := c.do(ctx, r)
 	if err != nil {
 		return Entry{}, err
 	}
-	ttlMs, _ := strconv.ParseInt(got.header.Get("Rhea-Ttl-Ms"), 10, 64) // absent without a TTL
-	return Entry{key, got.body, got.version(), time.Duration(ttlMs) * time.Millisecond}, nil
+	return Entry{r.key, got.body, got.version, time.Duration(got.ttlMs) * time.Millisecond}, nil
 }
 
 // Put writes a key and returns its new version. By default the key becomes permanent, but with [IfVersion] it keeps
 // its expiry.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
-	written, err := c.put(ctx, key, value, options)
-	if err != nil {
-		return "", err
-	}
-	return written.version(), nil
+	return c.put(ctx, keyRequest("PUT", "kv", key), value, options)
 }
 
-func (c *Client) put(ctx context.Context, key string, value []byte, options []PutOption) (*response, error) {
-	if err := requireValue(key, value); err != nil {
-		return nil, err
+func (c *Client) put(ctx context.Context, r *request, value []byte, options []PutOption) (Version, error) {
+	if err := requireValue(r.key, value); err != nil {
+		return "", err
 	}
-	r := keyRequest("PUT", "kv", key)
-	// net/http may still be reading the body after a call has failed.
+	// A batch may still be copying the body after a call has failed.
 	r.body = append(r.body, value...)
 	for _, option := range options {
 		option.apply(r)
 	}
-	return c.do(ctx, r)
+	written, err := c.do(ctx, r)
+	if err != nil {
+		return "", err
+	}
+	return written.version, nil
 }
 
 // Delete removes a key, if it exists.
@@ -102,6 +104,11 @@ func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition
 
 // DeletePrefix removes all keys with a prefix, which must not be empty. It is atomic only within each region.
 func (c *Client) DeletePrefix(ctx context.Context, prefix string) error {
+	ctx, cancel := c.withDeadline(ctx)
+	defer cancel()
+	// The stores deduplicate it for a limited time.
+	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
+	defer stop()
 	return c.post(ctx, "delete-prefix", fields{"prefixBase64": []byte(prefix)}, nil)
 }
 
@@ -111,7 +118,6 @@ type fields map[string]any
 func (c *Client) post(ctx context.Context, path string, body fields, result any) (err error) {
 	r := newRequest("POST", path)
 	r.result = result
-	r.header.Set("Content-Type", "application/json")
 	if r.body, err = json.Marshal(body); err == nil {
 		_, err = c.do(ctx, r)
 	}

@@ -11,8 +11,8 @@ import (
 
 // Lease is a lock or a key that is renewed every third of its TTL, until it is released or lost.
 //
-// It is lost when a renewal is refused, or when 95% of the TTL have passed on the monotonic clock since the last
-// successful renewal was sent. That is before the cluster lets it expire.
+// It is lost when a renewal is refused, or when 95% of the TTL have passed since the last successful renewal was
+// sent, on the monotonic or the wall clock. That is before the cluster lets it expire, even if the machine was suspended.
 type Lease struct {
 	client *Client
 	name   string
@@ -43,14 +43,14 @@ func (l *Lease) start(ctx context.Context) error {
 			go l.release() // if this fails, the lease expires
 			return err
 		}
-		if l.validUntil = validUntil; time.Now().Before(validUntil) {
+		if l.validUntil = validUntil; since(validUntil) < 0 {
 			break
 		}
 	}
 	go l.keepRenewing()
 	go func() {
 		for l.Err() == nil {
-			sleep(l.ctx, l.remaining())
+			sleep(l.ctx, min(l.remaining(), time.Second)) // timers stand still in a suspension
 		}
 	}()
 	return nil
@@ -59,7 +59,7 @@ func (l *Lease) start(ctx context.Context) error {
 func (l *Lease) remaining() time.Duration {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	return time.Until(l.validUntil)
+	return -since(l.validUntil)
 }
 
 func (l *Lease) untilRenewal() time.Duration { return l.remaining() - trusted(l.ttl) + l.ttl/3 }
@@ -73,7 +73,7 @@ func (l *Lease) keepRenewing() {
 		validUntil, err := l.renew(ctx)
 		cancel()
 		l.mutex.Lock()
-		if l.failure = err; err == nil && time.Now().Before(l.validUntil) {
+		if l.failure = err; err == nil && since(l.validUntil) < 0 {
 			l.validUntil = validUntil
 		}
 		l.mutex.Unlock()
@@ -96,7 +96,7 @@ func (l *Lease) Context() context.Context { return l.ctx }
 func (l *Lease) Err() error {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	if l.ctx.Err() == nil && !time.Now().Before(l.validUntil) {
+	if l.ctx.Err() == nil && since(l.validUntil) >= 0 {
 		reason := cmp.Or(l.failure, errors.New("no answer"))
 		l.end(fmt.Errorf("%w: %s was not renewed in time: %v", ErrLeaseLost, l.name, reason))
 	}
@@ -134,25 +134,25 @@ func (c *Client) KeepAlive(ctx context.Context, key string, value []byte, ttl ti
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	options := convert(conditions, func(condition Condition) PutOption { return condition })
-	written, err := c.put(ctx, key, value, append(options, WithTTL(ttl)))
+	write := keyRequest("PUT", "kv", key)
+	version, err := c.put(ctx, write, value, append(options, WithTTL(ttl)))
 	if err != nil {
 		return nil, err
 	}
-	unchanged := IfVersion(written.version())
-	lease := &Lease{client: c, name: fmt.Sprintf("key %q", key), ttl: ttl, validUntil: written.sent.Add(trusted(ttl))}
+	unchanged := IfVersion(version)
+	lease := &Lease{client: c, name: fmt.Sprintf("key %q", key), ttl: ttl, validUntil: write.sent.Add(trusted(ttl))}
 	lease.renew = func(ctx context.Context) (time.Time, error) {
-		r := keyRequest("POST", "renew", key)
-		r.once = false
+		r := renewal("POST", "renew", key)
 		unchanged(r)
 		WithTTL(ttl).apply(r)
-		renewed, err := c.do(ctx, r)
+		_, err := c.do(ctx, r)
 		if errors.Is(err, ErrNotFound) || errors.Is(err, ErrConditionFailed) {
 			err = fmt.Errorf("%w: key %q was deleted or overwritten", ErrLeaseLost, key)
 		}
 		if err != nil {
 			return time.Time{}, err
 		}
-		return renewed.sent.Add(trusted(ttl)), nil
+		return r.sent.Add(trusted(ttl)), nil
 	}
 	lease.remove = func(ctx context.Context) error {
 		if err := c.Delete(ctx, key, unchanged); !errors.Is(err, ErrConditionFailed) {
@@ -163,5 +163,5 @@ func (c *Client) KeepAlive(ctx context.Context, key string, value []byte, ttl ti
 	if err := lease.start(ctx); err != nil {
 		return nil, fmt.Errorf("%w: key %q was written, but could not be renewed: %w", ErrOutcomeUnknown, key, err)
 	}
-	return &LiveKey{lease, written.version()}, nil
+	return &LiveKey{lease, version}, nil
 }

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// lockWait is how long one request waits in a lock's queue.
-const lockWait = 20 * time.Second
+// undoWait is how long a caller that has given up waits for its last attempt to be undone, before that goes on in the
+// background.
+const undoWait = 100 * time.Millisecond
 
 // Lock is a held lock. It is not reentrant.
 type Lock struct {
@@ -36,86 +37,127 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 	defer cancel()
 	for {
 		// A grant can expire while its response is being retried.
-		if lock, err := c.acquire(ctx, name, ttl, 0, options); ctx.Err() != nil || !errors.Is(err, ErrLeaseLost) {
+		if lock, err := c.acquire(ctx, name, ttl, false, options); ctx.Err() != nil || !errors.Is(err, ErrLeaseLost) {
 			return lock, err
 		}
 	}
 }
 
 // Lock waits for a lock, also while the cluster is unavailable, and renews it until it is released. The TTL is 100 ms
-// to 24 hours.
+// to 24 hours. The longest waiter is woken first.
 //
 // ctx applies only to the wait. If it ends while another holds the lock, the error is also [ErrLockHeld]. A grant
-// that was on its way at that moment is left to expire.
+// that was on its way at that moment is released.
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, options ...LockOption) (*Lock, error) {
-	var wait time.Duration // none at first, to learn whether the lock is held
-	for {
-		round, cancel := context.WithTimeout(ctx, wait+c.timeout)
-		lock, err := c.acquire(round, name, ttl, wait, options)
-		cancel()
+	began := time.Now()
+	lock, err := c.acquire(ctx, name, ttl, true, options)
+	for ctx.Err() == nil && errors.Is(err, ErrLeaseLost) {
+		lock, err = c.acquire(ctx, name, ttl, true, options)
+	}
+	if !errors.Is(err, ErrLockHeld) {
+		return lock, err
+	}
+	ctx, stop := c.untilClosed(ctx)
+	defer stop()
+	defer c.lockWaiters.enter(ctx, name)()
+	for ctx.Err() == nil {
+		if err = c.waitUntilFree(ctx, name, began); err == nil {
+			lock, err = c.acquire(ctx, name, ttl, true, options)
+		}
 		switch {
 		case err == nil:
 			return lock, nil
-		case ctx.Err() != nil && (wait > 0 || errors.Is(err, ErrLockHeld)):
-			held := interrupted(ctx, nil)
-			held.Code, held.temporary = "LOCK_HELD", false
-			held.Detail = fmt.Sprintf("lock %q is held: %s", name, held.Detail)
-			return nil, held
-		case errors.Is(err, ErrLockHeld):
-			wait = lockWait
-		case ctx.Err() == nil && errors.Is(err, ErrLeaseLost):
-		case ctx.Err() == nil && errors.Is(err, ErrUnavailable):
+		case ctx.Err() != nil, errors.Is(err, ErrLockHeld), errors.Is(err, ErrLeaseLost):
+		case errors.Is(err, ErrUnavailable):
 			c.logger.Warn("rhea: still waiting for a lock", "lock", name, "error", err)
 		default:
 			return nil, err
 		}
 	}
+	held := interrupted(ctx, nil)
+	if c.lifetime.Err() != nil {
+		return nil, held
+	}
+	held.Code, held.temporary = "LOCK_HELD", false
+	held.Detail = fmt.Sprintf("lock %q is held: %s", name, held.Detail)
+	return nil, held
 }
 
-func (c *Client) acquire(ctx context.Context, name string, ttl, wait time.Duration, options []LockOption) (*Lock, error) {
-	type grant struct {
-		Handle                string
-		FencingToken, ValidMs int64
-	}
-	// The time that the gateway grants is counted from when the request was sent.
-	send := func(ctx context.Context, r *request) (answer grant, validUntil time.Time, err error) {
-		r.result = &answer
-		r.query.Set("leaseMs", formatMs(ttl))
-		got, err := c.do(ctx, r)
-		if err == nil {
-			validUntil = got.sent.Add(time.Duration(answer.ValidMs) * time.Millisecond)
-		}
-		return answer, validUntil, err
-	}
+// grant is the response to an attempt or a renewal.
+type grant struct {
+	Handle                string
+	FencingToken, ValidMs int64
+}
+
+// validUntil counts the time that the gateway grants from when the request was sent.
+func (g grant) validUntil(r *request) time.Time {
+	return r.sent.Add(time.Duration(g.ValidMs) * time.Millisecond)
+}
+
+// acquire makes one attempt, which may outlast any outage.
+func (c *Client) acquire(ctx context.Context, name string, ttl time.Duration, outlastsOutages bool, options []LockOption) (*Lock, error) {
+	var granted grant
 	r := keyRequest("POST", "locks", name)
-	r.wait = wait
-	r.query.Set("waitMs", formatMs(wait))
+	r.result = &granted
+	r.query.Set("leaseMs", formatMs(ttl))
 	for _, option := range options {
 		option.apply(r)
 	}
-	granted, validUntil, err := send(ctx, r)
-	if err != nil {
+	_, err := c.retry(ctx, r)
+	for outlastsOutages && ctx.Err() == nil && errors.Is(err, ErrUnavailable) {
+		c.logger.Warn("rhea: still waiting for a lock", "lock", name, "error", err)
+		_, err = c.retry(ctx, r)
+	}
+	if ctx.Err() != nil && errors.Is(err, ErrOutcomeUnknown) {
+		return nil, c.undo(ctx, r, &granted, err)
+	}
+	if c.sessions.end(&r.identity); err != nil {
 		return nil, err
 	}
-	withHandle := func(method string) *request {
-		r := keyRequest(method, "locks", name)
-		r.query.Set("handle", granted.Handle)
-		r.once = method == "DELETE"
-		return r
-	}
-	lease := &Lease{client: c, name: fmt.Sprintf("lock %q", name), ttl: ttl, validUntil: validUntil}
+	lease := &Lease{client: c, name: fmt.Sprintf("lock %q", name), ttl: ttl, validUntil: granted.validUntil(r)}
 	lease.renew = func(ctx context.Context) (time.Time, error) {
-		_, validUntil, err := send(ctx, withHandle("PUT"))
-		return validUntil, err
+		var renewed grant
+		r := renewal("PUT", "locks", name)
+		r.result = &renewed
+		r.query.Set("handle", granted.Handle)
+		r.query.Set("leaseMs", formatMs(ttl))
+		_, err := c.do(ctx, r)
+		return renewed.validUntil(r), err
 	}
-	lease.remove = func(ctx context.Context) error {
-		_, err := c.do(ctx, withHandle("DELETE"))
-		return err
-	}
+	lease.remove = func(ctx context.Context) error { return c.unlock(ctx, name, granted.Handle) }
 	if err := lease.start(ctx); err != nil {
 		return nil, err
 	}
 	return &Lock{lease, granted.FencingToken, name}, nil
+}
+
+// undo repeats an attempt whose caller has given up, to learn its result, and releases a grant. It returns the
+// caller's error, whose outcome is known if that has ended in time.
+func (c *Client) undo(ctx context.Context, attempt *request, granted *grant, failure error) error {
+	isUndone := make(chan bool, 1)
+	go func() {
+		ctx := context.WithoutCancel(ctx)
+		_, err := c.do(ctx, attempt)
+		if err == nil {
+			err = c.unlock(ctx, attempt.key, granted.Handle)
+		}
+		isUndone <- err == nil || errors.Is(err, ErrLockHeld) || errors.Is(err, ErrLeaseLost)
+	}()
+	select {
+	case ok := <-isUndone:
+		if ok {
+			return interrupted(ctx, nil)
+		}
+	case <-time.After(undoWait):
+	}
+	return failure
+}
+
+func (c *Client) unlock(ctx context.Context, name, handle string) error {
+	r := keyRequest("DELETE", "locks", name)
+	r.query.Set("handle", handle)
+	_, err := c.do(ctx, r)
+	return err
 }
 
 // Lead waits until the candidate leads the election, which is a lock, then runs work and resigns. The context of work

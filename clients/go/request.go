@@ -3,15 +3,14 @@ package rhea
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	random "math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
@@ -25,67 +24,113 @@ import (
 
 var temporaryStatuses = []int{408, 429, 500, 502, 503, 504}
 
+// noTurn stands for no gateway, in the outcome of a call that was not sent.
+const noTurn = math.MaxUint64
+
 type request struct {
 	method, path string
+	key          string // follows the path
+	hasKey       bool
 	query        url.Values
 	header       http.Header
 	body         []byte
-	once         bool          // a write that needs an Idempotency-Key
+	result       any  // receives a JSON response
+	isBatched    bool // or else it is an HTTP request of its own
+	isRenewal    bool
+	once         bool          // a write that must not be applied twice
 	wait         time.Duration // how long the gateway may hold the request
-	result       any           // receives a JSON response
+	prepare      func()        // if set, it is called before each attempt
+
+	// These last over all attempts of a write.
+	identity identity
+	sent     time.Time // no later than the attempt that was applied
+	unknown  bool      // whether any attempt may have been applied
 }
 
 type response struct {
-	header http.Header
-	body   []byte
-	sent   time.Time // no later than the attempt that was applied
+	header  http.Header // only of a request of its own
+	version Version     // these only of a batched one
+	ttlMs   int64
+	body    []byte
 }
 
 func newRequest(method, path string) *request {
-	return &request{method: method, path: "/v1/" + path, query: url.Values{}, header: http.Header{}, once: method != "GET"}
+	isWrite := method != "GET"
+	return &request{method: method, path: "/v1/" + path, query: url.Values{}, header: http.Header{}, once: isWrite, isBatched: isWrite}
 }
 
-// keyRequest encodes the key, because proxies rewrite paths with "//" or "..".
 func keyRequest(method, route, key string) *request {
-	r := newRequest(method, route+"/"+base64.RawURLEncoding.EncodeToString([]byte(key)))
-	r.query.Set("keyEncoding", "base64url")
+	r := newRequest(method, route)
+	r.key, r.hasKey, r.isBatched = key, true, true
 	return r
+}
+
+// renewal is safe to repeat.
+func renewal(method, route, key string) *request {
+	r := keyRequest(method, route, key)
+	r.once, r.isRenewal = false, true
+	return r
+}
+
+// target encodes the key, because proxies rewrite paths with "//" or "..".
+func (r *request) target() string {
+	if !r.hasKey {
+		return strings.TrimSuffix(r.path+"?"+r.query.Encode(), "?")
+	}
+	r.query.Set("keyEncoding", "base64url")
+	return r.path + "/" + base64.RawURLEncoding.EncodeToString([]byte(r.key)) + "?" + r.query.Encode()
 }
 
 // do sends the request until it has a final answer or ctx ends. Its error is always an *Error.
 func (c *Client) do(ctx context.Context, r *request) (*response, error) {
+	if r.once {
+		defer c.sessions.end(&r.identity)
+	}
+	return c.retry(ctx, r)
+}
+
+// retry is do, but a write keeps its identity for another call, so the caller must end that.
+func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error) {
+	if c.trace != nil {
+		if end := c.trace(ctx, r.describe()); end != nil {
+			defer func() { end(err) }()
+		}
+	}
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	ctx, stop := c.untilClosed(ctx)
 	defer stop()
 	limit := attemptLimit(ctx) + r.wait
 	var last *Error
-	var sent time.Time
-	unknown := false // whether any attempt may have been applied
 	for attempt := 0; ctx.Err() == nil; attempt++ {
-		if !unknown {
-			sent = time.Now()
-			if r.once {
-				r.header.Set("Idempotency-Key", uuidV7(sent))
-			}
+		if !r.unknown {
+			r.sent = time.Now()
 		}
-		turn := c.failures.Load()
-		result, failure := c.attempt(ctx, r, turn, limit)
+		result := c.attempt(ctx, r, limit)
+		failure := result.failure
 		if failure == nil {
-			result.sent = sent
-			return result, nil
+			return result.response, nil
 		}
-		unknown = r.once && (unknown || failure.MaybeApplied)
+		if failure.Code == "SESSION_EXPIRED" && r.once {
+			if failure.issueAtMs > 0 && c.sessions.correctClock(&r.identity, r.sent, failure.issueAtMs, failure.rememberedMs) {
+				last = failure
+				sleep(ctx, backoff(attempt)/4)
+				continue
+			}
+			failure.temporary = false
+		}
+		// A gateway speaks only for its own attempt, and a proxy may have sent the request to another before.
+		r.unknown = r.once && (r.unknown || failure.MaybeApplied || failure.temporary && failure.Status != 0)
 		if !failure.temporary {
-			if failure.Status == 0 || failure.Code == "UNEXPECTED_RESPONSE" {
-				c.failOver(turn, failure)
+			if failure.Status == 0 || failure.Code == "UNEXPECTED_RESPONSE" || failure.Code == "UNKNOWN_PATH" {
+				c.failOver(result.turn, failure)
 			}
 			// These are the write's recorded result. Any other refusal says nothing about an earlier attempt.
-			failure.MaybeApplied = unknown && sentinels[failure.Code] == nil
+			failure.MaybeApplied = r.unknown && sentinels[failure.Code] == nil
 			return nil, failure
 		}
 		if ctx.Err() != context.Canceled {
-			c.failOver(turn, failure)
+			c.failOver(result.turn, failure)
 		}
 		if ctx.Err() == nil || last == nil {
 			last = failure
@@ -93,11 +138,31 @@ func (c *Client) do(ctx context.Context, r *request) (*response, error) {
 		sleep(ctx, max(backoff(attempt), failure.retryAfter))
 	}
 	failure := interrupted(ctx, last)
-	failure.MaybeApplied = unknown
+	failure.MaybeApplied = r.unknown
 	return nil, failure
 }
 
-func (c *Client) attempt(ctx context.Context, r *request, turn uint64, limit time.Duration) (*response, *Error) {
+func (c *Client) attempt(ctx context.Context, r *request, limit time.Duration) (result outcome) {
+	if r.prepare != nil {
+		r.prepare()
+	}
+	switch {
+	case r.isRenewal:
+		result = c.renewals.attempt(ctx, r, limit)
+	case r.isBatched:
+		result = c.calls.attempt(ctx, r, limit)
+	default:
+		result.turn = c.failures.Load()
+		result.response, result.failure = c.attemptAlone(ctx, r, result.turn, limit)
+	}
+	if result.failure == nil && r.result != nil && json.Unmarshal(result.response.body, r.result) != nil {
+		result.failure = newError("UNEXPECTED_RESPONSE", fmt.Sprintf("the response is not JSON: %.200q", result.response.body))
+		result.failure.MaybeApplied = true
+	}
+	return result
+}
+
+func (c *Client) attemptAlone(ctx context.Context, r *request, turn uint64, limit time.Duration) (*response, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	opened, failure := c.open(ctx, r, turn)
@@ -105,27 +170,26 @@ func (c *Client) attempt(ctx context.Context, r *request, turn uint64, limit tim
 		return nil, failure
 	}
 	defer opened.Body.Close()
-	body, err := io.ReadAll(opened.Body)
-	if err != nil {
+	var body bytes.Buffer
+	body.Grow(int(min(max(opened.ContentLength, 0), maxResultBytes)) + bytes.MinRead)
+	if _, err := body.ReadFrom(opened.Body); err != nil {
 		return nil, connectionError(err, true)
 	}
-	isValue := strings.HasPrefix(r.path, "/v1/kv/") && r.method != "DELETE"
-	if isValue && opened.Header.Get("ETag") == "" || r.result != nil && json.Unmarshal(body, r.result) != nil {
-		failure = unexpected(opened, body)
-		failure.MaybeApplied = true
-		return nil, failure
-	}
-	return &response{header: opened.Header, body: body}, nil
+	return &response{header: opened.Header, body: body.Bytes()}, nil
 }
 
 // open returns a successful response, whose body the caller must close.
 func (c *Client) open(ctx context.Context, r *request, turn uint64) (*http.Response, *Error) {
 	var connections atomic.Int32
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections.Add(1) }})
-	target := c.endpoints[turn%uint64(len(c.endpoints))] + r.path + "?" + r.query.Encode()
+	target := c.endpoints[turn%uint64(len(c.endpoints))] + r.target()
 	outgoing, err := http.NewRequestWithContext(ctx, r.method, target, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, invalid("%v", err)
+	}
+	if r.prepare != nil {
+		// Or net/http would repeat it by itself, with outdated parameters, when a reused connection breaks.
+		outgoing.Body, outgoing.GetBody = io.NopCloser(bytes.NewReader(r.body)), nil
 	}
 	maps.Copy(outgoing.Header, r.header)
 	outgoing.Header.Set("User-Agent", "rhea-go/"+version)
@@ -140,7 +204,7 @@ func (c *Client) open(ctx context.Context, r *request, turn uint64) (*http.Respo
 	}
 	incoming, err := c.http.Do(outgoing)
 	if err != nil {
-		// Without the URL, which may have a lock's handle.
+		// Without the URL, which has a key.
 		return nil, connectionError(fmt.Errorf("%s: %w", outgoing.URL.Host, errors.Unwrap(err)), connections.Load() > 0)
 	}
 	if incoming.StatusCode/100 == 2 {
@@ -151,14 +215,9 @@ func (c *Client) open(ctx context.Context, r *request, turn uint64) (*http.Respo
 	if err != nil {
 		return nil, connectionError(err, true)
 	}
-	failure := parseProblem(body)
+	failure := parseProblem(body, incoming.Header.Get("Retry-After"))
 	if failure == nil {
 		failure = unexpected(incoming, body)
-	}
-	// net/http itself repeats a request with an Idempotency-Key if a reused connection breaks.
-	failure.MaybeApplied = failure.MaybeApplied || connections.Load() > 1
-	if seconds, err := strconv.Atoi(incoming.Header.Get("Retry-After")); err == nil && incoming.StatusCode == 429 {
-		failure.retryAfter = time.Duration(seconds) * time.Second
 	}
 	return nil, failure
 }
@@ -172,12 +231,20 @@ func (c *Client) failOver(turn uint64, failure *Error) {
 }
 
 // parseProblem returns nil if the body is not from a gateway.
-func parseProblem(body []byte) *Error {
+func parseProblem(body []byte, retryAfter string) *Error {
 	problem := newError("", "")
-	if json.Unmarshal(body, problem) != nil || problem.Code == "" || problem.Status == 0 {
+	wire := struct {
+		*Error
+		IssueAt, RememberedMs int64
+	}{Error: problem}
+	if json.Unmarshal(body, &wire) != nil || problem.Code == "" || problem.Status == 0 {
 		return nil
 	}
 	problem.temporary = slices.Contains(temporaryStatuses, problem.Status)
+	problem.issueAtMs, problem.rememberedMs = wire.IssueAt, wire.RememberedMs
+	if seconds, err := strconv.Atoi(retryAfter); err == nil && problem.Status == 429 {
+		problem.retryAfter = time.Duration(seconds) * time.Second
+	}
 	return problem
 }
 
@@ -216,15 +283,6 @@ func sleep(ctx context.Context, duration time.Duration) {
 	case <-ctx.Done():
 	case <-time.After(duration):
 	}
-}
-
-// uuidV7 follows RFC 9562, section 5.7.
-func uuidV7(now time.Time) string {
-	var id [16]byte
-	binary.BigEndian.PutUint64(id[:], uint64(now.UnixMilli())<<16)
-	rand.Read(id[6:])
-	id[6], id[8] = id[6]&0x0f|0x70, id[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 
 // milliseconds rounds up, so that a positive duration stays positive.

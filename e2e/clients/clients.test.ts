@@ -47,7 +47,6 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
       installPythonClient(folder()),
       go(["build", "-o", folder("driver"), "."], inClone("e2e/clients/driver")),
     ]);
-    // The keys of the scenarios are in another region than the results of their writes.
     await setBoundary(kv.admin, "scene/", true);
     gateways = await Promise.all([newGateway(), newGateway()]);
   });
@@ -106,49 +105,68 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
     gateways[index] = await newGateway();
   }
 
-  /** Drops every 20th response to a write, cuts watches, and kills gateways and leaders. */
-  async function countThroughFaults(increments: number, { removesKeys = false } = {}): Promise<void> {
+  /**
+   * Ten callers of each client count at once, so that their calls share batches. Meanwhile proxies drop and repeat
+   * batches and cut watches, gateways and leaders are killed, and the counters' region splits and merges.
+   */
+  async function countThroughFaults(increments: number, { removesSessions = false } = {}): Promise<void> {
+    const middles = [1, 2, 3].map((offset) => `scene/${scenes + offset}/5`);
+    const setBoundaries = async (isWanted: boolean) => {
+      for (const key of middles) await setBoundary(kv.admin, key, isWanted);
+    };
     const faults = [
-      () => killGateway(0),
+      () => Promise.all([killGateway(0), setBoundaries(true)]),
       () => killLeaderOf("scene/"),
-      () => killGateway(1),
-      () => Promise.all([killLeaderOf(""), killGateway(0)]),
+      () => Promise.all([killGateway(1), setBoundaries(false)]),
+      () => Promise.all([killLeaderOf("scene/"), killGateway(0)]),
     ];
-    // The first client to get there starts a fault, and no client passes the next one until it is over.
+    // The first caller to get there starts a fault, and no caller passes the next one until it is over.
     const started: Promise<unknown>[] = [];
     const reach = async (index: number) => {
       await started[index - 1];
       started[index] ??= faults[index]?.() ?? Promise.resolve();
     };
-    await withEachClient(async ({ connect, proxy, key }) => {
+    const [counters, steps] = [Array.from({ length: 10 }, (_, at) => String(at)), increments / 10];
+    await withEachClient(async ({ connect, proxy, prefix }) => {
       const proxies = [proxy, await proxyTo(1)];
-      let [writes, watches] = [0, 0];
-      for (const each of proxies)
-        each.fault = ({ method, headers, url = "" }) => {
-          if (removesKeys) delete headers["idempotency-key"];
+      let [writes, watches, largest] = [0, 0, 0];
+      for (const each of proxies) {
+        each.removesSessions = removesSessions;
+        each.fault = ({ url = "" }, calls) => {
           if (url.startsWith("/v1/watch")) return ++watches % 10 === 0 ? undefined : "cut stream";
-          return method === "PUT" && ++writes % 20 === 0 ? "drop response" : undefined;
+          const puts = calls.filter((call) => call.startsWith("PUT")).length;
+          largest = Math.max(largest, puts);
+          if (puts === 0 || ++writes % 5 !== 0) return undefined;
+          return (["drop response", "repeat", "repeat later"] as const)[(writes / 5) % 3];
         };
-      const client = connect(proxies.map(({ url }) => url));
-      const watch = client.start<WatchEvent>("watch", { key });
-      await watch.event(0);
-      for (let done = 0; done < increments; done++) {
-        if (done > 0 && done % (increments / 5) === 0) await reach(done / (increments / 5) - 1);
-        await client.call("increment", { key, timeoutMs: WAIT_MS });
       }
-      assert.equal(String(await kv.get(key)), String(increments), "the count is wrong");
-      await kv.put(key, "end");
-      const values = (await changesOf(watch, increments + 1)).map(({ value }) => value);
-      assert.deepEqual(values, [...Array.from({ length: increments }, (_, i) => String(i + 1)), "end"]);
+      const client = connect(proxies.map(({ url }) => url));
+      const watch = client.start<WatchEvent>("watch", { prefix });
+      await watch.event(0);
+      const count = async (counter: string) => {
+        for (let done = 0; done < steps; done++) {
+          if (done > 0 && done % (steps / 5) === 0) await reach(done / (steps / 5) - 1);
+          await client.call("increment", { key: prefix + counter, timeoutMs: WAIT_MS });
+        }
+        return Number(await kv.get(prefix + counter));
+      };
+      const total = (await Promise.all(counters.map(count))).reduce((sum, one) => sum + one);
+      assert.equal(total, increments, "the count is wrong");
+      assert.ok(largest > 1, "no writes shared a batch");
+      await kv.put(`${prefix}end`, "");
+      const changes = await changesOf(watch, increments + 1);
+      const expected = Array.from({ length: steps }, (_, at) => String(at + 1));
+      for (const counter of counters) {
+        const values = changes.filter(({ key }) => key === prefix + counter).map(({ value }) => value);
+        assert.deepEqual(values, expected);
+      }
     }).finally(() => Promise.all(started));
   }
 
-  it("counts to 150 through faults, and watches each step once", () => countThroughFaults(150));
+  it("counts to 1,000 through faults, and watches each step once", () => countThroughFaults(1_000));
 
-  it("counts to 1,000 through faults, and watches each step once @long", () => countThroughFaults(1_000));
-
-  it("miscounts through the same faults without the Idempotency-Key @long", () =>
-    assert.rejects(countThroughFaults(150, { removesKeys: true }), /the count is wrong/));
+  it("miscounts through the same faults without sessions @long", () =>
+    assert.rejects(countThroughFaults(200, { removesSessions: true }), /the count is wrong/));
 
   it("installs the Go module from a Git URL, and runs its README", () => runGoReadme(folder("go"), gateways[0]!.url));
 

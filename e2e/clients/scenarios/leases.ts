@@ -3,6 +3,7 @@ import { WAIT_MS } from "../driver.js";
 import { LONG_MS, eventually, type Scenarios, type Scene } from "../scenario.js";
 
 const RENEWAL = /^(?:PUT \/v1\/locks|POST \/v1\/renew)\//;
+const WAIT = /^GET \/v1\/wait-lock\//;
 
 /** Resolves with a lease that has outlived its TTL. A machine too slow for one TTL gets a longer one. */
 async function outliveTtl({ client, proxy, key }: Scene, op: string) {
@@ -38,11 +39,11 @@ export const LEASE_SCENARIOS: Scenarios = {
   },
 
   async "renews a lock while a burst of other calls hangs"({ client, proxy, key }) {
-    proxy.fault = ({ method }) => (method === "GET" ? "hang" : undefined);
+    proxy.fault = (_, [call]) => (call?.startsWith("GET") ? "hang" : undefined);
     const task = client.start("lock", { key, ttlMs: 12_000 });
     await task.event(0);
     for (let i = 0; i < 40; i++) void client.call("get", { key, timeoutMs: LONG_MS }).catch(() => undefined);
-    await eventually("the calls hang", () => proxy.pending >= 32);
+    await eventually("the calls hang", () => proxy.count(/^GET \/v1\/kv/) >= 32);
     const before = proxy.count(RENEWAL);
     await eventually("it is renewed", () => proxy.count(RENEWAL) > before);
   },
@@ -65,7 +66,7 @@ export const LEASE_SCENARIOS: Scenarios = {
     assert.deepEqual(await client.call("holder", { key }), { name: "ada é", token });
     await assert.rejects(client.call("lock", { key, ttlMs: LONG_MS, waitMs: 0 }), { kind: "held" });
     const grace = connect([proxy.url]).start<number>("lock", { key, ttlMs: LONG_MS, holder: "grace" });
-    await eventually("grace waits", () => proxy.count(/waitMs=20000/) > 0);
+    await eventually("grace waits", () => proxy.count(WAIT) > 0);
     proxy.disconnect();
     await eventually("the observer is back", () => proxy.count(/watch-lock/) > 1);
     await ada.cancel();
@@ -81,11 +82,32 @@ export const LEASE_SCENARIOS: Scenarios = {
     let waitMs = 150;
     const wait = () => client.start("lock", { key, ttlMs: LONG_MS, waitMs: (waitMs *= 2) }).ended;
     await eventually("the error names the holder", async () => (await wait())?.kind === "held");
-    const waits = proxy.count(/waitMs=20000/);
+    const waits = proxy.count(WAIT);
     const waiter = client.start("lock", { key, ttlMs: LONG_MS });
-    await eventually("it waits", () => proxy.count(/waitMs=20000/) > waits);
+    await eventually("it waits", () => proxy.count(WAIT) > waits);
     assert.equal((await waiter.cancel())?.kind, "cancelled");
     await eventually("its connection is closed", () => proxy.pending === 0);
+  },
+
+  async "releases a grant that was on its way when it gave up"({ client, proxy, kv, key }) {
+    proxy.plan([{ delayResponseMs: 60_000 }]);
+    const waiter = client.start("lock", { key, ttlMs: LONG_MS });
+    const lock = kv.lock(key, { leaseMs: LONG_MS });
+    await eventually("it is granted", async () => (await lock.readOwner()) !== undefined);
+    await waiter.cancel();
+    await eventually("it is released", async () => (await lock.readOwner()) === undefined);
+  },
+
+  async "says how long it has waited for a lock, to keep its place on a new connection"({ client, proxy, kv, key }) {
+    await kv.lock(key, { leaseMs: LONG_MS }).lock();
+    client.start("lock", { key, ttlMs: LONG_MS });
+    await eventually("it waits", () => proxy.count(WAIT) > 0);
+    proxy.disconnect();
+    await eventually("it waits again", () => proxy.count(WAIT) > 1);
+    const [first = NaN, second = NaN] = proxy.requests
+      .slice(-2)
+      .map((line) => Number(/waitedMs=(\d+)/.exec(line)?.[1]));
+    assert.ok(second > first);
   },
 
   async "knows that a lock is lost before another holds it, also after a late response"(scene) {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { BATCH_TYPE } from "@rhea/gateway";
 import { freeAddresses } from "../../harness/hand-cluster.js";
 import type { Fault } from "../faulty-proxy.js";
 import { LONG_MS, eventually, type Scenarios } from "../scenario.js";
@@ -31,34 +32,59 @@ export const RETRY_SCENARIOS: Scenarios = {
     assert.equal(await client.call("holder", { key }), null);
   },
 
-  async "increments twice if a proxy removes the Idempotency-Key"({ client, proxy, kv, key }) {
-    const faults: Fault[] = ["drop response"];
-    proxy.fault = ({ method, headers }) => {
-      delete headers["idempotency-key"];
-      return method === "PUT" ? faults.shift() : undefined;
+  async "increments twice only if a proxy removes the session"({ client, proxy, kv, key }) {
+    for (const removesSessions of [false, true])
+      for (const fault of ["drop response", "repeat"] as const) {
+        proxy.removesSessions = removesSessions;
+        proxy.plan([undefined, fault]);
+        await kv.put(key, "0");
+        await client.call("increment", { key });
+        assert.equal(String(await kv.get(key)), removesSessions ? "2" : "1", fault);
+      }
+  },
+
+  async "does not let a late copy of a write undo the next"({ client, proxy, kv, key }) {
+    proxy.plan(["repeat later"]);
+    for (const value of ["first", "second"]) await client.call("put", { key, value });
+    assert.equal(String(await kv.get(key)), "second");
+  },
+
+  async "takes the time that a region asks for, and repeats a write only if none was forgotten since"(scene) {
+    const { client, proxy, kv, key } = scene;
+    const expired = (rememberedMs: number): Fault => {
+      const fields = { status: 504, code: "SESSION_EXPIRED", detail: "planted", maybeApplied: true };
+      const body = JSON.stringify({ ...fields, issueAt: Date.now() + 3_600_000, rememberedMs });
+      return { status: 200, headers: { "content-type": BATCH_TYPE }, body: `0 504 ${body.length}\n${body}` };
     };
-    await client.call("increment", { key });
+    proxy.plan([expired(0)]);
+    await assert.rejects(client.call("put", { key, value: "1" }), { kind: "unknown", code: "SESSION_EXPIRED" });
+    assert.equal(await kv.get(key), undefined);
+    proxy.plan([expired(LONG_MS)]);
+    await client.call("put", { key, value: "2" });
     assert.equal(String(await kv.get(key)), "2");
   },
 
   async "says that the outcome is unknown if any attempt may have been applied"({ client, proxy, key }) {
-    // A used connection, on which Go's transport repeats a request by itself.
-    await client.call("get", { key });
-    for (const first of ["drop response", BAD_GATEWAY, problem(504, "DEADLINE_EXCEEDED", true)] as const) {
+    // A gateway that denies the write may have got it from a proxy that had sent it to another.
+    const denials = [problem(503, "UNAVAILABLE"), problem(429, "SERVER_BUSY")];
+    for (const first of ["drop response", BAD_GATEWAY, problem(504, "DEADLINE_EXCEEDED", true), ...denials] as const) {
       proxy.plan([first], problem(403, "PERMISSION_DENIED"));
       await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "PERMISSION_DENIED" });
     }
-    proxy.plan(["drop response"], problem(422, "IDEMPOTENCY_KEY_EXPIRED", true));
-    await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "IDEMPOTENCY_KEY_EXPIRED" });
     proxy.plan([], "hang");
     await assert.rejects(client.call("put", { key, value: "", timeoutMs: 5_000 }), { kind: "unknown" });
     await assert.rejects(client.call("get", { key, timeoutMs: 100 }), { kind: "unavailable" });
   },
 
-  async "knows that a write was not applied if none was sent, or each was refused"({ client, connect, proxy, key }) {
+  async "knows that a write was not applied if none was sent, or its only attempt was refused"({
+    client,
+    connect,
+    proxy,
+    key,
+  }) {
     const unconnected = connect((await freeAddresses(1)).map((address) => `http://${address}`));
     await assert.rejects(unconnected.call("put", { key, value: "", timeoutMs: 300 }), { kind: "unavailable" });
-    proxy.plan([problem(503, "UNAVAILABLE"), problem(429, "SERVER_BUSY")], problem(507, "DISK_FULL"));
+    proxy.plan([], problem(507, "DISK_FULL"));
     await assert.rejects(client.call("put", { key, value: "" }), { kind: "other", code: "DISK_FULL" });
   },
 

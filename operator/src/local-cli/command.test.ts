@@ -20,6 +20,11 @@ describe("the options of rhea", () => {
       );
   });
 
+  it("refuse a directory for an ephemeral cluster, which deletes its data", () => {
+    assert.throws(() => parse("--ephemeral", "--data-dir", ".rhea"), /only one of --ephemeral, --data-dir/);
+    assert.throws(() => parse("--ephemeral", "--once"), /cannot be used with/);
+  });
+
   it("expand ~ in paths", () => {
     assert.deepEqual(parse("~/a.yaml", "--data-dir=~/d"), {
       file: join(homedir(), "a.yaml"),

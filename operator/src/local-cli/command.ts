@@ -22,6 +22,8 @@ export interface Options {
   readonly portBase?: number;
   readonly gateway: boolean;
   readonly once?: true;
+  readonly ephemeral?: true;
+  readonly json?: true;
   readonly status?: true;
   readonly stop?: true;
   readonly reset?: true;
@@ -55,6 +57,18 @@ export function localCommand({
     )
     .addOption(new Option("--no-gateway", "do not serve the HTTP API").conflicts(["status", "stop", "reset"]))
     .option("--once", "wait until Ready, print the table, and leave the cluster running")
+    .addOption(
+      new Option(
+        "--ephemeral",
+        "for tests: use a temporary directory and free ports, and delete the data at the end; also stop when a pipe on stdin closes",
+      ).conflicts(["portBase", "once", "status", "stop", "reset", "moved", "copied"]),
+    )
+    .addOption(
+      new Option(
+        "--json",
+        "print only the addresses, as one line of JSON: when Ready, or with --status; events go to stderr",
+      ).conflicts(["stop", "reset"]),
+    )
     .option("--status", "print the state of the cluster")
     .option("--stop", "stop the cluster and keep its data")
     .option("--reset", "stop the cluster and delete its data")
@@ -84,6 +98,8 @@ export function parseOptions(argv: readonly string[], installation: Partial<Inst
   if (modes.length > 1) throw new RheaError("INVALID_ARGUMENT", "use only one of --once, --status, --stop, --reset");
   if (options.moved === true && options.copied === true)
     throw new RheaError("INVALID_ARGUMENT", "use only one of --moved, --copied");
+  if (options.ephemeral === true && command.getOptionValueSource("dataDir") !== "default")
+    throw new RheaError("INVALID_ARGUMENT", "use only one of --ephemeral, --data-dir");
   if (options.dataDir === "") throw new RheaError("INVALID_ARGUMENT", "--data-dir is empty: name a directory");
   const [file] = command.args;
   return { ...options, dataDir: expandHome(options.dataDir), file: file === undefined ? undefined : expandHome(file) };

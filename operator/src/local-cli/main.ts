@@ -1,9 +1,14 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { MainContext } from "@rhea/common/env-node";
 import { inspectLocalCluster, renderStatus, resetLocalCluster, stopLocalCluster } from "../platforms/process/index.js";
+import { addressesLine } from "./addresses.js";
 import { parseOptions, type Installation, type Options } from "./command.js";
 import { confirm } from "./confirm.js";
 import { runCluster } from "./run.js";
+import { endOfPipe } from "./stop-request.js";
 
 /** The main function of `rhea` and `npm start`. */
 export async function runLocalCli({ argv, shutdown }: MainContext, installation: Installation): Promise<void> {
@@ -12,14 +17,27 @@ export async function runLocalCli({ argv, shutdown }: MainContext, installation:
   if (options.status === true) return showStatus(options, installation);
   if (options.stop === true) return stop(options, installation);
   if (options.reset === true) return reset(options, installation);
-  return runCluster(options, installation, shutdown);
+  return (options.ephemeral === true ? runEphemeral : runCluster)(options, installation, shutdown);
 }
 
-async function showStatus({ dataDir }: Options, { commands, programs }: Installation): Promise<void> {
+async function runEphemeral(options: Options, installation: Installation, shutdown: Promise<string>): Promise<void> {
+  const dataDir = mkdtempSync(join(tmpdir(), "rhea-"));
+  try {
+    await runCluster({ ...options, dataDir }, installation, Promise.race([shutdown, endOfPipe()]));
+  } finally {
+    rmSync(dataDir, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
+
+async function showStatus({ dataDir, json }: Options, { commands, programs }: Installation): Promise<void> {
   const found = await inspectLocalCluster(dataDir, commands, programs);
   if (found === undefined)
     throw new RheaError("NOT_FOUND", `${dataDir}: no cluster was ever started here: run ${commands.start}`);
   const { status, operatorPid } = found;
+  if (json === true) {
+    process.stdout.write(addressesLine(status));
+    return;
+  }
   const operator = operatorPid === undefined ? "no operator is running" : `operator: process ${operatorPid}`;
   process.stdout.write(
     [...renderStatus(status, process.cwd()), "", `${operator}; data in ${status.dataDir}`, ""].join("\n"),

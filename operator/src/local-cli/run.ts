@@ -8,6 +8,7 @@ import {
   startLocalCluster,
   type LocalStatus,
 } from "../platforms/process/index.js";
+import { addressesLine } from "./addresses.js";
 import type { Installation, Options } from "./command.js";
 import { startLocalDashboard } from "./dashboard.js";
 import { createScreen } from "./screen.js";
@@ -22,12 +23,13 @@ export async function runCluster(
   shutdown: Promise<string>,
 ): Promise<void> {
   const { commands, programs, defaultDataDir, defaultFile } = installation;
-  const { dataDir, portBase, once = false } = options;
+  const { dataDir, portBase, once = false, ephemeral = false, json = false } = options;
   const stopRequested = stopRequest(shutdown);
   const place = options.moved === true ? "moved" : options.copied === true ? "copied" : undefined;
   const file = shorten(options.file ?? defaultClusterFile({ dataDir, commands, place }, defaultFile));
-  process.stdout.on("error", () => undefined); // a closed terminal or pipe must not cut the orderly stop short
-  const screen = createScreen(process.stdout);
+  // A closed terminal or pipe must not cut the orderly stop short.
+  for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined);
+  const screen = createScreen(json ? process.stderr : process.stdout);
   const shownDataDir = resolve(dataDir) === resolve(defaultDataDir) ? undefined : dataDir;
   let dashboard: Dashboard | undefined;
   const render = (status: LocalStatus, columns?: number) => [
@@ -36,13 +38,14 @@ export async function runCluster(
     ...(dashboard === undefined ? [] : [`dashboard: ${dashboard.url}`]),
     ...renderHints(status, once ? undefined : file, shownDataDir, commands),
   ];
-  const isLive = screen.isLive && !once;
+  const isLive = screen.isLive && !once && !json;
   const cluster = await startLocalCluster({
     dataDir,
     source: { file },
     namedFile: options.file === undefined ? undefined : resolve(options.file),
     place,
     portBase,
+    ports: ephemeral ? "free" : "default",
     gateway: options.gateway,
     programs,
     commands,
@@ -51,17 +54,19 @@ export async function runCluster(
     ...(isLive ? { onStatus: (status) => screen.draw(render(status, screen.columns())) } : {}),
   });
   const stopped = stopRequested.then(async (reason) => {
-    screen.event(`${reason}: stopping the stores, then the placement driver; data is kept in ${cluster.dataDir}`);
+    const data = ephemeral ? "is deleted" : `is kept in ${cluster.dataDir}`;
+    screen.event(`${reason}: stopping the stores, then the placement driver; data ${data}`);
     await cluster.stop();
   });
-  // `--once` fails when the cluster does not become Ready; in the foreground the operator keeps trying.
+  // A program that waits for Ready must learn of a failure. For a person, the operator keeps trying.
   const ready = cluster.ready(ONCE_TIMEOUT_MS).catch((error: unknown) => {
-    if (once) throw error;
+    if (once || json) throw error;
   });
   try {
-    if (!once) dashboard = await startLocalDashboard(cluster, commands.rheactl);
+    if (!once && !ephemeral) dashboard = await startLocalDashboard(cluster, commands.rheactl);
     const status = await Promise.race([ready, stopped]);
-    if (status !== undefined && !isLive) {
+    if (status !== undefined && json) process.stdout.write(addressesLine(status));
+    else if (status !== undefined && !isLive) {
       const scaling = once ? [`to scale it, set stores.replicas in ${file} and run the same command again`] : [];
       screen.print(["", ...render(status), ...scaling, ""]);
     }

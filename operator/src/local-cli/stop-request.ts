@@ -1,3 +1,4 @@
+import { fstatSync } from "node:fs";
 import { describeProcess, isRunning, type ProcessIdentity } from "../platforms/process/index.js";
 
 const POLL_MS = 250;
@@ -7,6 +8,16 @@ export function stopRequest(shutdown: Promise<string>): Promise<string> {
   const hangUp = new Promise<string>((resolve) => process.on("SIGHUP", resolve));
   const npm = findNpm();
   return Promise.race([shutdown, hangUp, ...(npm === undefined ? [] : [exitOf(npm)])]);
+}
+
+/** Resolves when stdin closes, as it does however its writer ends. Never, if stdin is a terminal or a file. */
+export function endOfPipe(): Promise<string> {
+  return new Promise((resolve) => {
+    const stats = fstatSync(0);
+    if (!stats.isFIFO() && !stats.isSocket()) return;
+    const stop = (): void => resolve("stdin has closed");
+    process.stdin.on("end", stop).on("error", stop).resume().unref();
+  });
 }
 
 /**

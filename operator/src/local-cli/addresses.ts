@@ -1,0 +1,7 @@
+import type { LocalStatus } from "../platforms/process/index.js";
+
+/** What `--json` prints. `http` is missing while no gateway runs. */
+export function addressesLine({ isReady, gateway, pd, processes, dataDir }: LocalStatus): string {
+  const etcd = processes.flatMap(({ etcdAddress }) => etcdAddress ?? []);
+  return `${JSON.stringify({ ready: isReady, http: gateway?.url, pd, etcd, dataDir })}\n`;
+}

@@ -82,6 +82,24 @@ describe("the gateway behind nginx (needs nginx)", function () {
       assert.deepEqual([response.status, String(await store.get("k"))], [status, "before"]);
     });
 
+  it("lets an EventSource reconnect to every stream of the API, and to nothing else", async () => {
+    type Paths = Record<string, { get?: { responses: Record<number, { content?: object } | undefined> } }>;
+    const { paths } = JSON.parse((await send("/openapi.json")).text) as { paths: Paths };
+    await nginx.close();
+    nginx = await startNginx(mkdtempSync(folder("nginx-")), [down, down]);
+    for (const [path, { get }] of Object.entries(paths)) {
+      const isStream = "text/event-stream" in (get?.responses[200]?.content ?? {});
+      const { status } = await send(path.replace("{key}", "a//b"), { headers: { accept: "text/event-stream" } });
+      assert.equal(status, isStream ? 200 : 502, path);
+    }
+  });
+
+  it("takes a batch of over 12 MiB", async () => {
+    const body = ["a", "b"].map((key) => `PUT /v1/kv/${key} ${6 << 20}\n${key.repeat(6 << 20)}`).join("");
+    const { text } = await send("/v1/batch", { method: "POST", body });
+    assert.deepEqual(text.match(/^\d \d+/gm)?.sort(), ["0 204", "1 204"]);
+  });
+
   it("gives an EventSource each change once, through outages of the store and of all gateways", async () => {
     const path = "/v1/watch?key=watched";
     const watcher = launch("--experimental-eventsource", ["-e", WATCHER, nginx.url + path]);

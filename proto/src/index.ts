@@ -96,6 +96,8 @@ export {
 } from "./idempotent-calls.js";
 export { STANDBY_CALLS, standbyCallsOf, type HeldLock, type StandbyCalls, type StoredRow } from "./standby-calls.js";
 export { CHECK_GATE, DRILL_MARK, NOT_CHECKED, NOT_PRIMARY, STANDBY_GATE, awaitsPrimaryCheck } from "./standby.js";
+export { WATCH_RELAY, watchRelayOf } from "./watch-relay.js";
+export type { RelayBatch, RelayPosition, RelayReader, WatchRelay } from "./watch-relay.js";
 export { OPENING_PHASES, PROTOCOL_VERSION } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";

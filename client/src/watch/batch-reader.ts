@@ -1,19 +1,19 @@
 /**
- * Reads a range's changes in batches that each end at one instant, for atomic watches and caches.
+ * Reads a range's changes in batches that each end at one instant, for atomic watches, caches and the gateway.
  *
  * Long polls detect that something has changed. The reader then takes a cut, which is a position in every region's
  * changelog at one instant with no transaction half applied, and reads each changelog up to it. Within one region, a
  * page that the store marks as consistent needs no cut. A changelog is ordered by step, which rises with the revision.
  */
-import { EMPTY_BYTES, RheaError } from "@rhea/common";
-import { WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
+import { RheaError, coversRange } from "@rhea/common";
+import type { ChangeMark, KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import type { Range } from "../keys.js";
 import { currentPosition } from "../snapshots/cut.js";
 import { compactedAt } from "./compacted.js";
 import { pageBytesFor } from "./first-pages.js";
-import { PageRequests, type Halves, type Page } from "./page-requests.js";
-import { advance, clipTo, isSameMark, rangeOf, type Part, type Position } from "./position.js";
+import { PageRequests, markBeforeChanges, type Halves, type Page } from "./page-requests.js";
+import { advance, clipTo, coalesce, isSameMark, rangeOf, type Part, type Position } from "./position.js";
 import type { Retries } from "./retries.js";
 
 /** A contended cut delays writers, so the next one waits for a multiple of its duration, within these bounds. */
@@ -25,6 +25,8 @@ export interface Batch {
   /** The changes of disjoint ranges, each oldest first. There is at least one change. */
   readonly logs: readonly (readonly KeyChange[])[];
   readonly end: Position;
+  /** With `isByPage`: the region has further changes already. */
+  readonly more?: boolean;
 }
 
 export interface BatchOptions {
@@ -33,13 +35,14 @@ export interface BatchOptions {
   readonly progressMs: number;
   /** Called between batches, at most twice per `progressMs`, when every region has responded. */
   readonly onProgress?: () => void;
+  /** Each page of a region is a batch, which can end within a transaction. */
+  readonly isByPage?: boolean;
+  /** Called with the size of all changes that the reader holds, whenever that changes. May throw to fail the reader. */
+  readonly onHold?: (bytes: number) => void;
 }
 
-/** The state of reading one batch. */
-interface Budget {
-  readonly pageBytes: number;
-  usedBytes: number;
-}
+const sizeOf = ({ key, value, previous }: KeyChange): number =>
+  CHANGE_OVERHEAD_BYTES + key.length + value.length + (previous?.length ?? 0);
 
 const idOf = ({ start, end }: Range): string => `${start.length}:${start}${end}`;
 
@@ -53,7 +56,11 @@ export class BatchReader {
   #position: Part[];
   /** Long polls by range. They outlive a batch, because a cancelled poll would stay parked on its store. */
   readonly #polls = new Map<string, Part>();
-  readonly #responses: { readonly poll: Part; readonly response: Page | Halves }[] = [];
+  readonly #responses: { readonly poll: Part; readonly response: Page | Halves; readonly bytes: number }[] = [];
+  /** Invariant: the sum of the bytes of `#responses`. */
+  #responseBytes = 0;
+  /** Of the changes that have been read up to a cut. */
+  #batchBytes = 0;
   /** The ranges that have caught up since the last progress notification. */
   readonly #confirmed = new Set<string>();
   #progressAtMs: number;
@@ -93,6 +100,9 @@ export class BatchReader {
   /** Moves the position to the end of a batch. */
   commit({ end }: Batch): void {
     this.#position = [...end];
+    this.#batchBytes = 0;
+    this.#reportHold();
+    if (this.#options.isByPage === true) return;
     this.#confirmed.clear();
     for (const part of end) this.#confirmed.add(idOf(part));
     for (const id of this.#polls.keys()) if (!this.#confirmed.has(id)) this.#polls.delete(id);
@@ -103,6 +113,7 @@ export class BatchReader {
     this.#stop.abort(reason);
     this.#requests.close();
     this.#polls.clear();
+    this.#responses.length = 0;
     this.#wake?.();
   }
 
@@ -111,14 +122,20 @@ export class BatchReader {
     for (;;) {
       this.#stop.signal.throwIfAborted();
       let hasChanges = false;
-      for (const { poll, response } of this.#responses.splice(0)) {
+      for (let next = this.#responses.shift(); next !== undefined; next = this.#responses.shift()) {
+        const { poll, response, bytes } = next;
+        this.#responseBytes -= bytes;
         const page = this.#accept(poll, response);
         if (page?.oldest !== undefined) throw await this.#compacted(page, page.oldest);
         if (page === undefined || page.changes.length === 0) continue;
-        if (page.isConsistent && this.#position.length === 1)
-          return { logs: [page.changes], end: [{ ...poll, from: page.next }] };
+        if (this.#options.isByPage === true || (page.isConsistent && this.#position.length === 1)) {
+          const end = [...this.#position];
+          advance(end, { ...poll, from: page.next });
+          return { logs: [page.changes], end, more: page.more };
+        }
         hasChanges = true;
       }
+      this.#reportHold();
       this.#reportProgress();
       this.#stop.signal.throwIfAborted();
       if (hasChanges) return undefined;
@@ -137,26 +154,46 @@ export class BatchReader {
       for (const half of response) advance(this.#position, { ...half, from: poll.from });
       return undefined;
     }
-    const [first] = response.changes;
-    const from = first === undefined ? response.next : { ...response.next, step: first.step, key: EMPTY_BYTES };
-    if (first === undefined || first.step > poll.from.step) advance(this.#position, { ...poll, from });
-    if (first === undefined && !response.more) this.#confirmed.add(id);
+    const part = { ...poll, from: markBeforeChanges(poll.from, response) };
+    advance(this.#position, part);
+    if (response.changes.length > 0 || response.more || response.oldest !== undefined) return response;
+    this.#confirmed.add(id);
+    if (this.#options.isByPage === true) this.#joinLeft(part);
     return response;
+  }
+
+  /** After a region merge, joins two parts that are at the same mark. An atomic reader leaves that to its next cut. */
+  #joinLeft({ start, end, from }: Part): void {
+    const left = start === "" ? undefined : this.#position.find((part) => part.end === start);
+    if (left === undefined || !isSameMark(left.from, from)) return;
+    const route = this.#ctx.router.get(left.start);
+    if (route === undefined || !coversRange(route, left.start, end)) return;
+    this.#polls.delete(idOf(left));
+    coalesce(this.#position, { start: left.start, end, from });
   }
 
   async #poll(poll: Part): Promise<void> {
     const isWanted = (): boolean => this.#polls.get(idOf(poll)) === poll;
-    // With several regions a poll only signals a change.
-    const maxBytes = this.#position.length === 1 ? WATCH_LIMITS.pageBytes : 1;
+    // With several regions, the poll of an atomic reader only signals a change.
+    const regions = this.#position.length;
+    const maxBytes = regions === 1 || this.#options.isByPage === true ? pageBytesFor(regions) : 1;
     const attempt = (isRetry: boolean) => this.#requests.poll(poll, isRetry ? 0 : this.#options.progressMs, maxBytes);
     this.#polls.set(idOf(poll), poll);
     try {
       const response = await this.#retries.run({ key: poll.start, isWanted, attempt });
-      this.#responses.push({ poll, response });
+      if (!isWanted()) return;
+      const bytes = "changes" in response ? response.changes.reduce((sum, change) => sum + sizeOf(change), 0) : 0;
+      this.#responses.push({ poll, response, bytes });
+      this.#responseBytes += bytes;
+      this.#reportHold();
       this.#wake?.();
     } catch (thrown) {
       if (isWanted()) this.close(RheaError.from(thrown));
     }
+  }
+
+  #reportHold(): void {
+    if (!this.#stop.signal.aborted) this.#options.onHold?.(this.#responseBytes + this.#batchBytes);
   }
 
   #reportProgress(): void {
@@ -175,8 +212,11 @@ export class BatchReader {
         .filter(({ from }) => !isSameMark(from, cut.from))
         .map((part) => ({ part, untilStep: cut.from.step })),
     );
-    const budget = { pageBytes: pageBytesFor(unread.length), usedBytes: 0 };
-    return { logs: await Promise.all(unread.map(({ part, untilStep }) => this.#read(part, untilStep, budget))), end };
+    const pageBytes = pageBytesFor(unread.length);
+    return {
+      logs: await Promise.all(unread.map(({ part, untilStep }) => this.#read(part, untilStep, pageBytes))),
+      end,
+    };
   }
 
   async #takeCut(): Promise<Position> {
@@ -199,22 +239,23 @@ export class BatchReader {
   }
 
   /** Reads a part's changes before a step. Later splits and merges do not matter, because a key's steps only rise. */
-  async #read(part: Part, untilStep: number, budget: Budget): Promise<KeyChange[]> {
+  async #read(part: Part, untilStep: number, pageBytes: number): Promise<KeyChange[]> {
     const log: KeyChange[] = [];
     let { from } = part;
     do {
       const request = { ...part, from };
-      const response = await this.#retry(part, () => this.#requests.poll(request, 0, budget.pageBytes));
+      const response = await this.#retry(part, () => this.#requests.poll(request, 0, pageBytes));
       if (!("changes" in response)) {
-        const halves = response.map((half) => this.#read({ ...half, from: request.from }, untilStep, budget));
+        const halves = response.map((half) => this.#read({ ...half, from: request.from }, untilStep, pageBytes));
         return log.concat(...(await Promise.all(halves))).sort((a, b) => a.step - b.step);
       }
       if (response.oldest !== undefined) throw await this.#compacted(part, response.oldest);
       for (const change of response.changes) {
         if (change.step >= untilStep) break;
-        this.#charge(budget, change);
+        this.#charge(change);
         log.push(change);
       }
+      this.#reportHold();
       // Without more, the page ends at the head. That is before the cut only if a forced recovery has lost writes.
       if (!response.more) break;
       from = response.next;
@@ -222,10 +263,10 @@ export class BatchReader {
     return log;
   }
 
-  #charge(budget: Budget, { key, value, previous }: KeyChange): void {
+  #charge(change: KeyChange): void {
     const { maxBatchBytes } = this.#options;
-    budget.usedBytes += CHANGE_OVERHEAD_BYTES + key.length + value.length + (previous?.length ?? 0);
-    if (budget.usedBytes <= maxBatchBytes) return;
+    this.#batchBytes += sizeOf(change);
+    if (this.#batchBytes <= maxBatchBytes) return;
     const advice = "resume with a higher limit or without atomic, or read the keys again";
     throw new RheaError(
       "BATCH_TOO_LARGE",

@@ -1,5 +1,5 @@
 /** The requests of one watch for pages of changes, each with the sender's retries. */
-import { RheaError, fromLatin1, coversRange } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, fromLatin1, coversRange } from "@rhea/common";
 import { ReadKind, type ChangeMark, type KeyChange, type KvResult } from "@rhea/proto";
 import { readResult, type CallContext } from "../calls/call-context.js";
 import type { Range } from "../keys.js";
@@ -32,6 +32,12 @@ export interface Page extends Range {
 
 /** The range spans several regions, and must be requested as these two. */
 export type Halves = readonly [PageRequest, PageRequest];
+
+/** The latest mark that passes none of the changes of a page, which was read from `from`. */
+export function markBeforeChanges(from: ChangeMark, { changes: [first], next }: Page): ChangeMark {
+  if (first === undefined) return next;
+  return first.step > from.step ? { ...next, step: first.step, key: EMPTY_BYTES } : from;
+}
 
 /** Copies a mark, which is long-lived and must not pin its message's buffer. */
 const copyMark = (mark: ChangeMark): ChangeMark => ({ ...mark, key: Uint8Array.from(mark.key) });

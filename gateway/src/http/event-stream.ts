@@ -34,6 +34,11 @@ export function problemStream(reply: FastifyReply, problem: Problem): string {
   return `retry: ${RETRY_MS}\nevent: problem\ndata: ${jsonLine(problem)}\n${id && `id: ${id}\n`}\n`;
 }
 
+export const eventHead = (name: string): string => `event: ${name}\ndata: `;
+
+/** The id follows the data, so a reader of a broken stream never has an id without its data. */
+export const eventTail = (id?: string): string => (id === undefined ? "\n\n" : `\nid: ${id}\n\n`);
+
 export class EventStream {
   readonly #exchange: Exchange;
   readonly #response: ServerResponse;
@@ -48,14 +53,19 @@ export class EventStream {
     return this.#response.writableNeedDrain;
   }
 
-  /**
-   * The id follows the data, so a reader of a broken stream never has an id without its data. This method must write
-   * before its first `await`, or a watch's heartbeat could send a position ahead of the changes.
-   */
-  async send(event: string, data: object, id?: string): Promise<void> {
+  /** For a caller that limits and counts its own bytes. `onWritten` may never be called if the response closes. */
+  write(bytes: Buffer, onWritten: (error?: Error | null) => void): void {
+    this.#response.write(bytes, onWritten);
+  }
+
+  destroy(): void {
+    this.#response.destroy();
+  }
+
+  async send(event: string, data: object): Promise<void> {
     const [exchange, response] = [this.#exchange, this.#response];
     if (response.writableEnded) return;
-    const bytes = Buffer.from(`event: ${event}\ndata: ${jsonLine(data)}\n${id === undefined ? "" : `id: ${id}\n`}\n`);
+    const bytes = Buffer.from(eventHead(event) + jsonLine(data) + eventTail());
     exchange.charge(bytes.length);
     if (!response.write(bytes)) {
       response.setTimeout(exchange.config.clientTimeoutMs);
@@ -74,6 +84,6 @@ export class EventStream {
     this.#exchange.reply.request.problem = problem;
     this.#response
       .setTimeout(this.#exchange.config.clientTimeoutMs)
-      .end(`event: problem\ndata: ${jsonLine(problem)}\n\n`);
+      .end(eventHead("problem") + jsonLine(problem) + eventTail());
   }
 }

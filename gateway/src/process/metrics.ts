@@ -11,6 +11,7 @@ import { isStream } from "../http/route.js";
 
 export function createMetrics(
   exchanges: Pick<Exchanges, "waiting" | "bufferedBytes">,
+  watches: { readonly feeds: number },
   audit?: AuditCounts,
 ): {
   readonly registry: Registry;
@@ -51,6 +52,11 @@ export function createMetrics(
     "rhea_gateway_buffered_bytes",
     "requests and responses that count against maxBufferedBytes",
     () => exchanges.bufferedBytes,
+  );
+  gauge(
+    "rhea_gateway_watch_feeds",
+    "watches of the stores, each shared by equal watches of a user",
+    () => watches.feeds,
   );
   countAuditLines(registry, audit);
   registry.registerMetric(certificateExpiryGauge());

@@ -16,6 +16,7 @@ import { Exchanges } from "../http/exchange.js";
 import { addHealthChecks } from "../http/health.js";
 import { createHttpServer, logIfInternal } from "../http/server.js";
 import { ROUTES } from "../routes/index.js";
+import { Watches } from "../watches/watches.js";
 import type { GatewayConfig } from "./config.js";
 import { createMetrics } from "./metrics.js";
 import { readiness, statusPages } from "./status-pages.js";
@@ -38,9 +39,11 @@ export async function startGateway(config: GatewayConfig, logger: Logger): Promi
     const audit = openAuditLog(config, { server: config.name, logger });
     closers.add(() => audit?.flush());
     const app = createHttpServer(audit === undefined ? ROUTES : auditedRoutes(ROUTES, audit), exchanges, logger);
+    const watches = new Watches(config, (user, bytes) => exchanges.count(user, bytes));
+    app.decorate("watches", watches);
     addHealthChecks(app, async () => (await readiness(exchanges)).status === 200);
     if (audit !== undefined) app.addHook("onSend", auditProblems(audit));
-    const metrics = createMetrics(exchanges, audit?.counts);
+    const metrics = createMetrics(exchanges, watches, audit?.counts);
     app.addHook("onResponse", metrics.onResponse);
     addBatchRoute(app, ROUTES, exchanges, ({ route, call, problem, status, message, reply }, { login, socket }) => {
       if (audit !== undefined) auditCall(audit, route, { call, problem, login, socket, originalUrl: message.target });

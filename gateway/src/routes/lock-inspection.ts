@@ -4,9 +4,9 @@ import { EventStream } from "../http/event-stream.js";
 import { shuttingDown } from "../http/exchange.js";
 import { Problem, invalid } from "../http/problem.js";
 import { EVENT_STREAM, defineRoute, type Call, type Exchange } from "../http/route.js";
+import { onStale } from "../watches/staleness.js";
 import { KEY_FIELDS, KEY_QUERY, RANGE_QUERY, bytesToJson, rangeOf, text } from "./fields.js";
 import { OWNER, ownerToJson } from "./locks.js";
-import { onStale } from "./watch.js";
 
 const PAGE_LOCKS = 1_000;
 

@@ -67,8 +67,16 @@ class TestGateway {
   }
 
   async untilMetric(line: RegExp): Promise<void> {
-    const read = async () => (await fetch(`http://${this.running.statusAddress}/metrics`)).text();
-    await polling(nodeScheduler, 15_000)(String(line), async () => line.exec(await read()) ?? undefined);
+    await polling(nodeScheduler, 15_000)(String(line), async () => line.exec(await this.#metrics()) ?? undefined);
+  }
+
+  /** `name`: of a gauge, after `rhea_gateway_`. */
+  async metric(name: string): Promise<number> {
+    return Number(new RegExp(`^rhea_gateway_${name} (.*)`, "m").exec(await this.#metrics())?.[1]);
+  }
+
+  async #metrics(): Promise<string> {
+    return (await fetch(`http://${this.running.statusAddress}/metrics`)).text();
   }
 
   async #open(line: string, body: string | Buffer | undefined, headers: OutgoingHttpHeaders): Promise<IncomingMessage> {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"strings"
 	"time"
@@ -58,6 +59,12 @@ func (r idleReader) Read(buffer []byte) (int, error) {
 
 // follow passes each event's id and data to visit until that returns false, and reconnects after the last event.
 func follow[Data any](ctx context.Context, c *Client, r *request, visit func(event, Data) bool) error {
+	return followReporting(ctx, c, r, c.newOutage(), visit)
+}
+
+func followReporting[Data any](ctx context.Context, c *Client, r *request, o *outage, visit func(event, Data) bool) error {
+	o.interrupt(nil, false)
+	defer o.end(false)
 	ctx, stop := c.untilClosed(ctx)
 	defer stop()
 	var last *Error
@@ -76,6 +83,8 @@ func follow[Data any](ctx context.Context, c *Client, r *request, visit func(eve
 			// Every stream has a first event, also one that fails right after it.
 			if started, events = true, events+1; events > 1 {
 				failures = 0
+			} else {
+				o.end(true)
 			}
 			return visit(next, data)
 		})
@@ -95,9 +104,10 @@ func follow[Data any](ctx context.Context, c *Client, r *request, visit func(eve
 			c.failOver(turn, failure)
 		}
 		if ctx.Err() == nil {
-			if last = failure; failures == 3 {
-				c.logger.Warn("rhea: a watch is interrupted, and keeps reconnecting", "error", failure)
-			}
+			last = failure
+			// The gateway has been silent, or out of contact with a region, for half a minute.
+			isLost := failure.Code == "UNAVAILABLE" && failure.Status != 0 || errors.Is(failure, context.DeadlineExceeded)
+			o.interrupt(failure, isLost && events > 0)
 		}
 		sleep(ctx, max(backoff(failures), failure.retryAfter))
 	}

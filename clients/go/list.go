@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
+	"slices"
+	"strconv"
 	"time"
 )
 
@@ -50,6 +53,13 @@ func requireValue(key string, value []byte) error {
 // Reverse lists from the last key to the first.
 func Reverse() ListOption { return ListOption{parameter{"reverse", "true"}} }
 
+// Limit ends a list after this many entries, which must be at least 1. It is cheaper than leaving the loop.
+func Limit(entries int) ListOption { return ListOption{parameter{"remaining", strconv.Itoa(entries)}} }
+
+// Stale lets any replica answer, even while its region has no quorum. The entries may be of any age, and are not of
+// one instant.
+func Stale() ListOption { return ListOption{parameter{"stale", "true"}} }
+
 // wireEntry has the fields of entries, changes and a transaction's results.
 type wireEntry struct {
 	Key, Value, Previous                   *string
@@ -73,24 +83,6 @@ func (w wireEntry) entry() Entry {
 	return Entry{string(either(w.Key, w.KeyBase64)), either(w.Value, w.ValueBase64), w.Version, ttl}
 }
 
-type page struct {
-	Entries                      []wireEntry
-	Cursor, Position, RangeToken string
-}
-
-// pages calls visit until it returns false.
-func (c *Client) pages(ctx context.Context, r *request, visit func(page) bool) error {
-	defer r.query.Del("cursor")
-	for {
-		var next page
-		r.result = &next
-		if _, err := c.do(ctx, r); err != nil || !visit(next) || next.Cursor == "" {
-			return err
-		}
-		r.query.Set("cursor", next.Cursor)
-	}
-}
-
 // List yields the entries of one instant in the order of their keys, and reads them page by page. An error comes
 // last. It is [ErrCompacted] if the snapshot has expired, as it may when a page takes the caller over a minute.
 func (c *Client) List(ctx context.Context, keys Range, options ...ListOption) iter.Seq2[Entry, error] {
@@ -99,9 +91,12 @@ func (c *Client) List(ctx context.Context, keys Range, options ...ListOption) it
 		for _, option := range options {
 			option.apply(r)
 		}
+		if limit, err := strconv.Atoi(r.query.Get("remaining")); err == nil && limit < 1 {
+			yield(Entry{}, invalid("the Limit is %d: it must be at least 1, or left out", limit))
+			return
+		}
 		err := c.pages(ctx, r, func(next page) bool {
-			for _, w := range next.Entries {
-				entry := w.entry()
+			for entry := range next.all {
 				if entry.Value == nil {
 					entry.Value = omitted
 				}
@@ -117,24 +112,27 @@ func (c *Client) List(ctx context.Context, keys Range, options ...ListOption) it
 	}
 }
 
-// listAll returns all entries and the last page. It starts again if the snapshot expires.
-func (c *Client) listAll(ctx context.Context, r *request) (entries []Entry, last page, err error) {
+// listOnce returns all entries and the last page, and leaves r as it is.
+func (c *Client) listOnce(ctx context.Context, r *request) (entries []Entry, last page, err error) {
+	own := *r
+	own.query, own.header = maps.Clone(r.query), r.header.Clone()
+	err = c.pages(ctx, &own, func(next page) bool {
+		entries, last = slices.AppendSeq(slices.Grow(entries, next.count), next.all), next
+		return true
+	})
+	if err != nil {
+		return nil, page{}, err
+	}
+	return entries, last, nil
+}
+
+// listAll is listOnce within one deadline, but starts again if the snapshot expires.
+func (c *Client) listAll(ctx context.Context, r *request) ([]Entry, page, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	for failures := 0; ; failures++ {
-		entries = nil
-		err = c.pages(ctx, r, func(next page) bool {
-			for _, w := range next.Entries {
-				entries = append(entries, w.entry())
-			}
-			last = next
-			return true
-		})
-		if err == nil {
-			return entries, last, nil
-		}
-		if !errors.Is(err, ErrCompacted) {
-			return nil, page{}, err
+		if entries, last, err := c.listOnce(ctx, r); !errors.Is(err, ErrCompacted) {
+			return entries, last, err
 		}
 		sleep(ctx, backoff(failures))
 	}

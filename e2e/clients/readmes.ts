@@ -1,12 +1,19 @@
-/** Runs the program in each client's README, whose `text` block is its output. */
+/** Runs the program in each client's README, whose `text` block is its output, and the test fixture after it. */
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
 import { PYTHON, go, output } from "../harness/clients.js";
 import { blocksOf, inClone } from "../harness/page.js";
 
+/** A PATH on which `rhea` is that of this clone, for the READMEs' fixtures. */
+export function pathWithRhea(folder: string): string {
+  const bin = mkdtempSync(join(folder, "bin-"));
+  symlinkSync(inClone("operator/bin/rhea.mjs"), join(bin, "rhea"));
+  return `${bin}${delimiter}${process.env["PATH"] ?? ""}`;
+}
+
 async function runExample(language: string, url: string, run: (code: string) => Promise<string>): Promise<void> {
-  const blocks = blocksOf(`clients/${language}/README.md`);
+  const blocks = blocksOf(`clients/${language}/README.md`).slice(0, 2);
   assert.equal(blocks.map((block) => block.language).join(), `${language},text`);
   const [program = "", printed] = blocks.map(({ code }) => code);
   assert.equal(await run(program.replace("http://127.0.0.1:7480", url)), printed);
@@ -40,6 +47,10 @@ export async function runGoReadme(folder: string, url: string): Promise<void> {
     await go(["mod", "tidy"], app, env);
     return go(["run", "."], app, env);
   });
+  const [fixture, ...others] = blocksOf("clients/go/README.md").slice(2);
+  assert.deepEqual(others, []);
+  writeFileSync(join(app, "main_test.go"), fixture!.code);
+  assert.match(await go(["test", "-v", "."], app, { ...env, PATH: pathWithRhea(folder) }), /PASS: TestPut/);
 }
 
 export function runPythonReadme(folder: string, env: NodeJS.ProcessEnv, url: string): Promise<void> {

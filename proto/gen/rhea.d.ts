@@ -1002,10 +1002,12 @@ export declare const Command: MessageCodec<Command, CommandInit>;
 export interface Idempotency {
   fingerprint: Uint8Array;
   provisional: boolean;
+  maxBytes: number;
 }
 export interface IdempotencyInit {
   readonly fingerprint?: Uint8Array | undefined;
   readonly provisional?: boolean | undefined;
+  readonly maxBytes?: number | undefined;
 }
 export declare const Idempotency: MessageCodec<Idempotency, IdempotencyInit>;
 export interface ProcedureName {

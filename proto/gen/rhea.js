@@ -1730,19 +1730,22 @@ export const Command = { encode: writeCommand, decode: (bytes) => readCommand(re
 function readIdempotency(r) {
   let $fingerprint = NO_BYTES;
   let $provisional = false;
+  let $maxBytes = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $fingerprint = r.bytes(); break;
       case 16: $provisional = r.bool(); break;
+      case 24: $maxBytes = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { fingerprint: $fingerprint, provisional: $provisional };
+  return { fingerprint: $fingerprint, provisional: $provisional, maxBytes: $maxBytes };
 }
-function writeIdempotency({ fingerprint: $fingerprint, provisional: $provisional }, w = new Writer()) {
+function writeIdempotency({ fingerprint: $fingerprint, provisional: $provisional, maxBytes: $maxBytes }, w = new Writer()) {
   if ($fingerprint != null && $fingerprint.length > 0) w.uint32(10).bytes($fingerprint);
   if ($provisional != null && $provisional !== false) w.uint32(16).bool($provisional);
+  if ($maxBytes != null && $maxBytes !== 0) w.uint32(24).uint32($maxBytes);
   return w;
 }
 export const Idempotency = { encode: writeIdempotency, decode: (bytes) => readIdempotency(readerOf(bytes)) };

@@ -24,6 +24,8 @@ export const FORMER_REVISION_LEVEL = 13;
 export const KEPT_TTLS_LEVEL = 13;
 /** A pack of puts may list their seqs, and a pack of gets may ask for revisions. */
 export const LISTED_PACKS_LEVEL = 13;
+/** An idempotency key's record knows its write's key, and a split bounds what it copies of keys and sessions. */
+export const ROUTED_KEYS_LEVEL = 13;
 
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored

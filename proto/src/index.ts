@@ -55,7 +55,7 @@ export { callsIn, getsOf, idInPack, isPackOfGets, isPackOfPuts, putsOf, seqInPac
 export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./legacy/logged-command.js";
 export { RAFT_TYPES } from "./raft-types.js";
-export { RangeDigest, highestKeyOf, isRangeCheck, lastKeyBelow } from "./range-check.js";
+export { RangeDigest, highestKeyOf, isRangeCheck, primaryKeyOf, lastKeyBelow } from "./range-check.js";
 export {
   TooManyFields,
   decodeCommand,

@@ -1,6 +1,6 @@
 /** What clients and stores must compute alike for TXN_CHECK_RANGE. Keys in strings are Latin-1. */
 import { createHash } from "node:crypto";
-import { TxnOp, type KeyValueInit, type RangeSummary } from "../gen/rhea.js";
+import { TxnOp, type Command, type KeyValueInit, type RangeSummary } from "../gen/rhea.js";
 import { LIMITS } from "./limits.js";
 
 export const isRangeCheck = ({ ops }: KeyValueInit): boolean => ops === TxnOp.TXN_CHECK_RANGE;
@@ -22,6 +22,13 @@ export function lastKeyBelow(end: string): string {
 export function highestKeyOf(entry: KeyValueInit & { readonly key: Uint8Array }): Uint8Array {
   if (!isRangeCheck(entry)) return entry.key;
   return Buffer.from(lastKeyBelow(Buffer.from(entry.value ?? []).toString("latin1")), "latin1");
+}
+
+/** The highest key. Its region coordinates and commits the transaction. Clients route the command by the same rule. */
+export function primaryKeyOf({ entries, key }: Command): Uint8Array {
+  let highest = entries[0]?.key ?? key;
+  for (const own of entries.map(highestKeyOf)) if (Buffer.compare(own, highest) > 0) highest = own;
+  return highest;
 }
 
 /**

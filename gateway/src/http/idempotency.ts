@@ -6,9 +6,8 @@ import { Type } from "@sinclair/typebox";
 import { Problem, invalid } from "./problem.js";
 import type { Call, Route } from "./route.js";
 
-/** The default of the stores' `sessions.idleMs`. */
+/** With `MAX_AHEAD_MS`, it must stay below the 12 minutes for which a region keeps a key. */
 const MAX_AGE_MS = 600_000;
-/** Stores evict the oldest keys first, so keys from the future would shorten the life of the user's other keys. */
 const MAX_AHEAD_MS = 60_000;
 
 const HEX = "[0-9a-fA-F]";

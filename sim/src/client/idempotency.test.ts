@@ -15,9 +15,8 @@ const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes
 type Write = (kv: RheaClient, options: IdempotentOptions) => Promise<unknown>;
 
 /** The regions ..m and m... */
-async function start(idleMs = 600_000) {
-  const flags = { "sessions.idle-ms": idleMs };
-  const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT, flags });
+async function start() {
+  const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
   const envs = ["g1", "g2"].map((name) => processEnvironment(cluster, name));
   const [one, other] = envs.map((env) => createClient({ pd: cluster.pd }, env)) as [RheaClient, RheaClient];
   const { rng, clock } = envs[0]!;
@@ -41,7 +40,6 @@ async function start(idleMs = 600_000) {
   };
   const split = async (key: string) => assert.ok(await splitAt(cluster, key));
   return {
-    cluster,
     one,
     other,
     finish,
@@ -112,17 +110,5 @@ describe("a request with an idempotency key", function () {
     const [options, sinceMs]: [IdempotentOptions, number] = [{ [IDEMPOTENCY]: key, timeoutMs: 10_000 }, time.nowMs];
     await assert.rejects(time.finish(client.put("a", "1", options)), { code: "DISK_FULL" });
     assert.ok(time.nowMs - sinceMs < 1_000);
-  });
-
-  it("is refused, and not applied again, once the stores have dropped it @slow", async () => {
-    const { cluster, one, other, finish, request } = await start(2_000);
-    const take: Write = (kv, options) => kv.getSequence("x", 1, options);
-    const send = request(take);
-    await finish(send(one));
-    const bytes = () => Math.max(...cluster.stores().map(({ engine }) => engine?.idempotencyKeyBytes ?? 0));
-    assert.ok(bytes() > 0);
-    assert.ok(await waitFor(cluster, 20_000, () => bytes() === 0));
-    await assert.rejects(finish(send(other)), { code: "IDEMPOTENCY_KEY_EXPIRED" });
-    assert.deepEqual(await finish(request(take)(other)), { start: 1, end: 2 });
   });
 });

@@ -237,7 +237,7 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   get idempotencyKeyBytes(): number {
-    return [...this.#table.regions.values()].reduce((sum, { sessions }) => sum + sessions.idempotencyKeys.bytes, 0);
+    return [...this.#table.regions.values()].reduce((sum, { sessions }) => sum + sessions.keys.bytes, 0);
   }
 
   get overlayCounts(): Pick<Overlay, "batches" | "fullCycles"> {

@@ -4,7 +4,7 @@
  */
 import { CommandKind } from "@rhea/proto";
 import type { Region } from "../region/region.js";
-import { KEYS_UNDER_PRESSURE, planExpiry } from "../sessions/expiry.js";
+import { KEYS_UNDER_PRESSURE, planExpiry, planKeyExpiry } from "../sessions/expiry.js";
 import { execute } from "../region/region-handle.js";
 
 /**
@@ -29,7 +29,7 @@ export class ActiveRegions {
       const { sessions, expiries, mergeState, context } = region;
       const countsTime = expiries.earliest !== undefined || context.keyspaces.earliestLeaseEnd(region) < Infinity;
       if (
-        sessions.bytes + sessions.idempotencyKeys.bytes > 0 ||
+        sessions.bytes + sessions.keys.bytes > 0 ||
         mergeState !== undefined ||
         ((countsTime || !region.intents.isEmpty) && region.isLeader)
       )
@@ -45,10 +45,18 @@ export function expireSessions(regions: readonly Region[], sessionMs: number, wa
     const command = { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore };
     execute(region, command).catch(() => undefined);
   }
-  const holders = regions
-    .filter(({ sessions }) => sessions.idempotencyKeys.bytes > 0)
-    .map((of) => ({ of, isLeader: of.isLeader, time: of.time, sessions: of.sessions.idempotencyKeys }));
-  for (const { region, idleMs, issuedBefore } of planExpiry(holders, sessionMs, wallMs, KEYS_UNDER_PRESSURE)) {
+  const holders = (form: "current" | "claimed") =>
+    regions
+      .filter(({ sessions }) => sessions.keys[form].bytes > 0)
+      .map((of) => ({ of, isLeader: of.isLeader, time: of.time, sessions: of.sessions.keys[form] }));
+  for (const { region, maxBytes } of planKeyExpiry(holders("current")))
+    execute(region.of, { kind: CommandKind.CMD_EXPIRE_SESSIONS, idempotency: { maxBytes } }).catch(() => undefined);
+  for (const { region, idleMs, issuedBefore } of planExpiry(
+    holders("claimed"),
+    sessionMs,
+    wallMs,
+    KEYS_UNDER_PRESSURE,
+  )) {
     const command = { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore, idempotency: {} };
     execute(region.of, command).catch(() => undefined);
   }

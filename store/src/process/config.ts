@@ -106,7 +106,7 @@ export const STORE_CONFIG = {
     type: "integer",
     default: 600_000,
     min: 1_000,
-    doc: "ms to remember a client's last writes and idempotency keys, to deduplicate retries; shorter under memory pressure",
+    doc: "ms to remember a client's last writes, to deduplicate retries; shorter under memory pressure",
   },
   "changelog.keepMs": {
     type: "integer",

@@ -126,6 +126,29 @@ describe("what a region remembers of its clients", () => {
     assert.equal(await rememberedMs(), 700);
   });
 
+  it("includes an idempotency key for 12 to 13 minutes, whatever its date", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    const command = { ...exchange(subject, 1), issuedAt: 2 ** 47, idempotency: { fingerprint: Buffer.alloc(8) } };
+    await execute(subject, command);
+    await subject.env.time.advance(720_000);
+    assert.equal((await execute(subject, command)).repeated, true);
+    await subject.env.time.advance(62_000);
+    assert.equal(subject.engine.idempotencyKeyBytes, 0);
+  });
+
+  it("answers the repeat of an applied write while a full disk refuses new ones", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    const commands = [
+      exchange(subject, 1, "a"),
+      { ...exchange(subject, 2, "b"), idempotency: { fingerprint: Buffer.alloc(8) } },
+    ];
+    for (const command of commands) await execute(subject, command);
+    subject.env.disk.space = async () => ({ freeBytes: 1 << 20, totalBytes: 2 ** 40 });
+    await subject.env.time.advance(1_000);
+    await refused(execute(subject, exchange(subject, 3)), "DISK_FULL");
+    for (const [at, command] of commands.entries()) assert.equal((await execute(subject, command)).revision, at + 1);
+  });
+
   it("ages while its leader is busy: the time that entries take on their way counts", () => {
     let nowMs = 0;
     const time = new RegionTime({ monotonicMs: () => nowMs, wallMs: () => 0 }, 1_000);

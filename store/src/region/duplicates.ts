@@ -6,7 +6,7 @@
  * client a time that this region accepts.
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import type { Command } from "@rhea/proto";
+import { ROUTED_KEYS_LEVEL, isPackOfPuts, type Command } from "@rhea/proto";
 import { REPEATED } from "../sessions/idempotency-keys.js";
 import type { SessionLookup } from "../sessions/session-table.js";
 import type { RegionView } from "./view.js";
@@ -44,6 +44,21 @@ export function responseToDuplicate(
   }
 }
 
+/**
+ * The response to a command that this replica knows to be applied, without the log. Undefined for any other, whose fate
+ * only the log decides.
+ */
+export function responseIfApplied(
+  region: RegionView,
+  command: Command,
+  user: number,
+): Uint8Array | RheaError | undefined {
+  if (command.clientId.length === 0 || command.txn !== null || isPackOfPuts(command)) return undefined;
+  const known = region.sessions.lookup(command, user);
+  const isApplied = known.kind === "duplicate" || known.kind === "applied";
+  return isApplied ? responseToDuplicate(region, command, user, known) : undefined;
+}
+
 function responseToKey(
   { context }: RegionView,
   command: Command,
@@ -69,7 +84,7 @@ function responseToKey(
       return gone("an earlier attempt deleted a part of the range, whose regions have merged since: use a new key");
     default:
       return gone(
-        "the stores no longer keep idempotency keys as old as this one: an earlier attempt may have been applied, so read the data before you use a new key; if this key is new, check your clock",
+        "the stores have evicted idempotency keys as old as this one: an earlier attempt may have been applied, so read the data before you use a new key; if this key is new, check your clock",
       );
   }
 }
@@ -80,6 +95,7 @@ function responseToKey(
  */
 export function checkIssuedAt(region: RegionView, command: Command, user: number): RheaError | undefined {
   if (command.issuedAt <= region.time.timestamp + MAX_AHEAD_MS) return undefined;
+  if (command.idempotency !== null && region.context.featureLevel >= ROUTED_KEYS_LEVEL) return undefined;
   const issueAt = timeToIssueAt(region, user);
   const aheadMs = command.issuedAt - Math.max(region.context.env.clock.wallMs(), region.time.now());
   if (aheadMs <= MAX_AHEAD_MS || command.issuedAt <= issueAt) return undefined;

@@ -8,10 +8,10 @@ import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
 import { isRenewal, isSmallRenewal } from "./commands/renew.js";
 import { checkCommand, isKeyspaceCommand, levelOf, needsOwnEntry, needsSpace, passesFence } from "./commands/table.js";
 import { epochError, fencedError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
-import { checkIssuedAt } from "./duplicates.js";
+import { checkIssuedAt, responseIfApplied } from "./duplicates.js";
 import { isMalformed, unpackPuts } from "./packs.js";
 import { prefetchForApply } from "./prefetch.js";
-import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
+import { ProposedEntry, respondWith, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 import { commandAccess } from "./transactions/conflicts.js";
 import { checksRanges, expectedKeys } from "./transactions/range-checks.js";
@@ -84,13 +84,14 @@ export class ProposalQueue implements BatchTask {
    * Queues a command, or rejects it through its sink. `epoch` is the client's, or undefined for an internal command.
    */
   submit(pending: PendingCommand, epoch: Epoch | undefined): void {
-    const refusal = this.refusal(pending, epoch);
+    const response = this.earlyResponse(pending, epoch);
+    const refusal = response instanceof RheaError ? response : undefined;
     if (isPackOfPuts(pending.command) && (refusal ? !isMalformed(refusal) : this.#region.intentWaits.mayBlockWrites)) {
       for (const put of unpackPuts(pending)) this.submit(put, epoch);
       return;
     }
-    if (refusal !== undefined) {
-      pending.sink.error(pending.id, refusal);
+    if (response !== undefined) {
+      respondWith(pending, response);
       return;
     }
     if (this.#region.intentWaits.mayBlockWrites && this.#waitsForIntents(pending)) return;
@@ -244,12 +245,23 @@ export class ProposalQueue implements BatchTask {
     intentWaits.enqueue(pending, commandAccess(pending.command), () => this.submit(pending, descriptor.epoch));
   }
 
-  /** Why the command cannot be proposed now. `range`: where its keys must lie. */
-  refusal(
+  /**
+   * Undefined if the command can be proposed now. Otherwise why not, or its result if it is the repeat of an applied
+   * command, to which a refusal would say "not applied". `range`: where its keys must lie.
+   */
+  earlyResponse(
     pending: PendingCommand,
     epoch: Epoch | undefined,
     range: KeyRange = this.#region.descriptor,
-  ): RheaError | undefined {
+  ): Uint8Array | RheaError | undefined {
+    const misdirected = this.#refusalOfRequest(pending, epoch, range);
+    if (misdirected !== undefined) return misdirected;
+    const refusal = this.#refusalOfNewWrite(pending);
+    return refusal && (responseIfApplied(this.#region, pending.command, pending.user ?? 0) ?? refusal);
+  }
+
+  /** Why the command is malformed, or not for this replica. */
+  #refusalOfRequest(pending: PendingCommand, epoch: Epoch | undefined, range: KeyRange): RheaError | undefined {
     const region = this.#region;
     const { command } = pending;
     try {
@@ -273,7 +285,12 @@ export class ProposalQueue implements BatchTask {
       return epochError(region, epoch, touchedKeys(command));
     }
     const outOfRangeKey = keyOutOfRange(command, range);
-    if (outOfRangeKey !== undefined) return keyError(region, toLatin1(outOfRangeKey));
+    return outOfRangeKey && keyError(region, toLatin1(outOfRangeKey));
+  }
+
+  #refusalOfNewWrite(pending: PendingCommand): RheaError | undefined {
+    const region = this.#region;
+    const { command } = pending;
     const procedureError = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
     if (procedureError) return procedureError;
     if (region.context.overlay.isFull && !passesFullEngine(region, pending))

@@ -340,9 +340,11 @@ export class Region implements RegionView, OverlayParticipant {
     return this.#clockAdvance.run({ kind: CommandKind.CMD_NOOP });
   }
 
-  /** Takes the timestamp of the entry that is about to be applied. `isOwn`: it was proposed here. */
-  beginEntry(timestamp: number, isOwn: boolean): void {
-    this.#replicated.time.advance(timestamp, isOwn);
+  /** Takes the timestamp and level of the entry that is about to be applied. `isOwn`: it was proposed here. */
+  beginEntry(timestamp: number, isOwn: boolean, featureLevel = 0): void {
+    const { time, sessions } = this.#replicated;
+    time.advance(timestamp, isOwn);
+    sessions.keys.migrate(featureLevel, time.timestamp);
   }
 
   /** Runs an entry's change and counts the entry as applied. Throws InvariantError if it is not the next one. */

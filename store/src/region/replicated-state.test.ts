@@ -46,7 +46,7 @@ describe("a region's replicated state", () => {
       // @ts-expect-error only apply records results
       typeof region.sessions.record,
       // @ts-expect-error only apply expires keys
-      typeof region.sessions.expireIdempotencyKeys,
+      typeof region.sessions.keys.expire,
       // @ts-expect-error only apply moves region time
       typeof region.time.advance,
       // @ts-expect-error only apply renews the recording

@@ -2,7 +2,7 @@
  * Types for requests in flight and for the sink that receives their responses: a client stream or an in-process
  * promise.
  */
-import type { RheaError } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { Command, ProcedureCode, Read, ReadResultInit } from "@rhea/proto";
 import type { Batch } from "./batcher.js";
 import type { Epoch } from "../format/descriptor.js";
@@ -102,6 +102,15 @@ export interface PendingCommand {
   readonly user?: number;
   /** Set for a keyspace command that renews an etcd lease. */
   readonly isLeaseRenewal?: boolean | undefined;
+}
+
+/** Answers a command with an error, or with a result that was recorded earlier. */
+export function respondWith({ id, sink }: PendingCommand, response: Uint8Array | RheaError): void {
+  if (response instanceof RheaError) sink.error(id, response);
+  else {
+    sink.onValuesRead?.(response.length);
+    sink.command(id, response);
+  }
 }
 
 /** In-memory context of a locally proposed entry, so that the leader decodes nothing twice. */

@@ -5,6 +5,7 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandResult, MAX_SPLIT_CHILDREN, type Command, type RowPrefix } from "@rhea/proto";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
 import { DATA, INTENTS, KEYSPACES, LOCKS, SEQUENCES, TXN_RECORDS } from "../format/keys.js";
+import type { RegionSessions } from "../sessions/region-sessions.js";
 import { whyUnsplittable } from "./keyspace/unsplittable.js";
 import { refused, type Outcome } from "./apply/outcome.js";
 import type { EntryCommand } from "./apply/read-entry.js";
@@ -32,7 +33,7 @@ const DIVIDE_ROWS: Record<RowPrefix, typeof copyRangeIntents | undefined> = {
 };
 
 /** The epoch has been checked. */
-export function prepareSplit(parent: Region, { command, pending }: EntryCommand): Outcome {
+export function prepareSplit(parent: Region, { command, pending, featureLevel }: EntryCommand): Outcome {
   const parts = planSplit(parent, command);
   if (parts instanceof RheaError) return refused(pending, parts);
   const { context } = parent;
@@ -43,7 +44,13 @@ export function prepareSplit(parent: Region, { command, pending }: EntryCommand)
       for (const divide of Object.values(DIVIDE_ROWS)) divide?.(parent, state, splitKeys);
       parent.watchWaits.wakeAll();
       state.setDescriptor(parts.parent);
-      children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
+      const entry = { featureLevel, timestamp: state.time.timestamp };
+      const sessions = state.sessions.split(parts.parent, parts.children, entry, (...dropped) =>
+        context.largeResults.put(...dropped),
+      );
+      children = parts.children.flatMap(
+        (descriptor, at) => makeChild(parent, descriptor, sessions[at] as RegionSessions) ?? [],
+      );
       for (const { size } of [...children, parent]) size.inherit(parent.size, parts.children.length + 1);
       context.expiryIndexes.onSplit(parent.regionId, children);
       state.intents = parent.intents.slice(parts.parent);
@@ -65,7 +72,7 @@ export function prepareSplit(parent: Region, { command, pending }: EntryCommand)
 }
 
 /** Gives a child its records, with the next batch. Undefined: this store gets no peer of it. */
-function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undefined {
+function makeChild(parent: Region, descriptor: RegionDescriptor, sessions: RegionSessions): Region | undefined {
   const { context } = parent;
   const own = descriptor.peers.find((peer) => peer.storeId === context.storeId);
   const stored: StoredRegion = {
@@ -79,7 +86,7 @@ function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undef
       fence: parent.fence && { generation: parent.fence.generation, mode: parent.fence.mode },
     },
     applied: { ...parent.applyState(), index: FIRST_INDEX, term: FIRST_TERM },
-    sessions: parent.sessions.copy(),
+    sessions,
     intents: parent.intents.slice(descriptor),
   };
   if (own === undefined || !context.mayCreateChild({ descriptor, peerId: own.peerId })) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { KEYS_UNDER_PRESSURE, planExpiry } from "./expiry.js";
+import { KEYS_UNDER_PRESSURE, planExpiry, planKeyExpiry } from "./expiry.js";
 
 const WALL_MS = 9_000_000;
 const region = (mib: number, idleMs: number, isLeader = true) => ({
@@ -35,6 +35,24 @@ describe("when sessions expire", () => {
 });
 
 describe("when idempotency keys expire", () => {
+  for (const [what, regions, plan] of [
+    ["not within their lifetime", [region(40, 779_999), region(24, 0)], []],
+    ["then in regions that are led here", [region(1, 780_000), region(2, 780_000, false)], [[1, undefined]]],
+    [
+      "sooner in the largest tables of a full store",
+      [region(2, 0), region(40, 0), region(30, 0, false)],
+      [[40, 27 << 20]],
+    ],
+  ] as const)
+    it(what, () =>
+      assert.deepEqual(
+        planKeyExpiry(regions).map((one) => [one.region.sessions.bytes >> 20, one.maxBytes]),
+        plan,
+      ),
+    );
+});
+
+describe("when idempotency keys of level 12 expire", () => {
   for (const [storeMib, idleMs, issuedBefore] of [
     [48, 600_000, WALL_MS - 600_000],
     [49, 60_000, WALL_MS - 60_000],

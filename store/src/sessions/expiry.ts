@@ -6,6 +6,7 @@
  * `issuedBefore` spares the sessions of clients whose clocks are ahead, because their watermark would reject other
  * clients' new commands. Tiers with `ignoresClocks` accept that to free memory.
  */
+import { KEY_LIFETIME_MS } from "./idempotency-keys.js";
 import type { SessionTable } from "./session-table.js";
 
 interface Tier {
@@ -22,7 +23,9 @@ const UNDER_PRESSURE: readonly Tier[] = [
   { aboveBytes: 64 << 20, idleMs: 1_000, ignoresClocks: true },
   { aboveBytes: 32 << 20, idleMs: 20_000, ignoresClocks: false },
 ];
-/** The same for idempotency keys, whose bytes are counted apart, so that they do not evict native clients. */
+/**
+ * The same for idempotency keys of level 12, whose bytes are counted apart, so that they do not evict native clients.
+ */
 export const KEYS_UNDER_PRESSURE: readonly Tier[] = [
   { aboveBytes: 128 << 20, idleMs: 0, ignoresClocks: true },
   { aboveBytes: 96 << 20, idleMs: 10_000, ignoresClocks: false },
@@ -72,4 +75,37 @@ export function planExpiry<R extends Holder>(
     };
   });
   return due.sort((a, b) => b.region.sessions.bytes - a.region.sessions.bytes).slice(0, MAX_PER_TICK);
+}
+
+/** A store with more than `above` of idempotency keys has its largest tables cut until it has `target`. */
+const STORE_KEY_BYTES = { above: 64 << 20, target: 56 << 20 } as const;
+/** A region waits this much longer, so that one entry expires many keys. */
+const KEYS_DELAY_MS = 60_000;
+
+/** The regions that are due to expire idempotency keys. `maxBytes` is undefined without memory pressure. */
+export function planKeyExpiry<R extends Holder>(regions: readonly R[]): { region: R; maxBytes: number | undefined }[] {
+  const holders = regions
+    .filter(({ sessions }) => sessions.bytes > 0)
+    .sort((a, b) => b.sessions.bytes - a.sessions.bytes);
+  const limit = commonLimit(holders.map(({ sessions }) => sessions.bytes));
+  return holders
+    .filter(({ isLeader }) => isLeader)
+    .flatMap((region) => {
+      const maxBytes = region.sessions.bytes > limit ? limit : undefined;
+      const isOld = region.time.now() - region.sessions.idleSince >= KEY_LIFETIME_MS + KEYS_DELAY_MS;
+      return maxBytes !== undefined || isOld ? { region, maxBytes } : [];
+    })
+    .slice(0, MAX_PER_TICK);
+}
+
+/** The size to which the largest tables must be cut, or Infinity. `sizes` descend. */
+function commonLimit(sizes: readonly number[]): number {
+  let rest = sizes.reduce((sum, bytes) => sum + bytes, 0);
+  if (rest <= STORE_KEY_BYTES.above) return Infinity;
+  for (const [at, bytes] of sizes.entries()) {
+    rest -= bytes;
+    const limit = Math.floor((STORE_KEY_BYTES.target - rest) / (at + 1));
+    if (limit >= (sizes[at + 1] ?? 0)) return limit;
+  }
+  return Infinity;
 }

@@ -1,160 +1,274 @@
 /**
- * The idempotency keys that a region has seen, and their results (docs/internals/idempotency-keys.md). This is
- * replicated state, so changing a constant or a stored form here needs a new feature level.
+ * The idempotency keys of a region's writes, and their results (docs/internals/idempotency-keys.md). This is replicated
+ * state, so changing a constant or a rule here needs a new feature level.
  *
- * The keys live in a session table of their own, so that they cannot evict native clients. A session holds the keys
- * that one user issued within one slice of time, and a key's seq is taken from its id. The table's invariant carries
- * over: a key that was recorded is still there, or was issued before its user's watermark.
+ * Invariant: for `KEY_LIFETIME_MS` of region time after a write, the region that its repeat goes to has its record, or
+ * a tombstone that covers it. No wall clock decides how long either is kept.
  */
-import { EMPTY_BYTES, coversRange, fromLatin1, overlaps, toLatin1, type KeyRange } from "@rhea/common";
-import { CommandKind, CommandResult, FINGERPRINT_BYTES, toBytes, type Command } from "@rhea/proto";
-import type { SessionRecord } from "../format/session-record.js";
+import { coversRange, overlaps, toLatin1, type KeyRange } from "@rhea/common";
+import { CommandKind, CommandResult, primaryKeyOf, toBytes, type Command } from "@rhea/proto";
+import { encodeSession, type SessionRecord } from "../format/session-record.js";
 import { RangeSet } from "../kv/range-set.js";
-import { mergeTables, shifted } from "./merge-tables.js";
+import { EvictedKeys } from "./evicted-keys.js";
 import {
-  SessionTable,
-  type CommandIdentity,
-  type Origin,
-  type SessionLookup,
-  type TablePolicy,
-} from "./session-table.js";
+  belongsTo,
+  fingerprintOf,
+  fromStored,
+  isProvisionalFailure,
+  keyBytesOf,
+  keyId,
+  largeBytesOf,
+  rangeOf,
+  rangesOf,
+  toStored,
+  userOf,
+  type KeyRecord,
+} from "./key-record.js";
+import { LARGEST_RESULT_BYTES, type SessionLookup } from "./session-table.js";
 
-/** A longer slice makes fewer rows, but each write stores its slice's row again. */
-const SLICE_MS = 512;
-/** The credit covers the row of a slice at about 10,000 keys a second. */
-const POLICY: TablePolicy = { evicts: "oldest issued", creditBytes: 128 << 10 };
-/** No key has this seq. */
-const UNUSED_SEQ = 0;
+/** A gateway accepts a key for 11 minutes. The rest is for the request's duration, and for skew between gateways. */
+export const KEY_LIFETIME_MS = 720_000;
+/** Keys and large results have separate budgets, so neither evicts the other. */
+const MAX_BYTES = { keys: 24 << 20, results: 16 << 20 } as const;
+/** An eviction frees this part of a budget, because it scans all records. */
+const FREED_RATIO = 1 / 32;
+/** The part of the keys' budget that tombstones may take with their hashes. */
+const TOMBSTONES_RATIO = 1 / 4;
+/** What a split may add by copying the records and tombstones that it cannot divide. */
+const COPIED_BYTES = 1 << 20;
+/** The first character of a stored record's id. */
+const STORED = { key: "k", tombstone: "t" } as const;
 
-/** A key's record is its fingerprint, one of these, and a payload. */
-const STATE = {
-  /** No result yet. */
-  claimed: "c",
-  /** The payload is the result. */
-  done: "d",
-  /** The result was too large to keep. */
-  lost: "l",
-  /** The payload is the JSON of the ranges that were deleted. Each region gets its own part of a range deletion. */
-  ranges: "r",
-} as const;
-
-const stateOf = (record: string): string => record.charAt(FINGERPRINT_BYTES);
-const payloadOf = (record: string): string => record.slice(FINGERPRINT_BYTES + 1);
-const rangesOf = (record: string): KeyRange[] =>
-  stateOf(record) === STATE.ranges ? (JSON.parse(payloadOf(record)) as KeyRange[]) : [];
-const rangeOf = ({ key, endKey }: Command): KeyRange => ({ start: toLatin1(key), end: toLatin1(endKey) });
-
-const APPLIED = toLatin1(toBytes(CommandResult, { applied: true }));
+export const APPLIED = toLatin1(toBytes(CommandResult, { applied: true }));
 /** Concatenating protobuf messages merges their fields. */
 export const REPEATED = toBytes(CommandResult, { repeated: true });
 
-type Records = ReturnType<SessionTable["takeDirty"]>;
+type Entry = readonly [id: string, record: KeyRecord];
+
+const idOf = ({ issuedAt, clientId }: Command, user: number): string => keyId(user, issuedAt, clientId);
 
 export class IdempotencyKeys {
-  #table = new SessionTable(POLICY);
-  /** Changes to the table from before a merge that are still to be stored. */
-  #beforeMerge: Records | undefined;
+  /** By `usedAt`, provided that `#isInOrder`. Replicas may order records of the same time differently. */
+  #records = new Map<string, KeyRecord>();
+  #isInOrder = true;
+  readonly #evicted = new EvictedKeys();
+  readonly #dirty = new Set<string>();
+  readonly #keyBytesByUser = new Map<number, number>();
+  #keyBytes = 0;
+  #largeBytes = 0;
 
-  /** For the table's size and age. Not to be changed. */
-  get table(): Pick<SessionTable, "bytes" | "idleSince" | "excessRewriteBytes"> {
-    return this.#table;
+  /** The estimated memory. */
+  get bytes(): number {
+    return this.#keyBytes + this.#largeBytes + this.#evicted.bytes;
   }
 
-  wouldExceedCredit(command: Command, user: number): boolean {
-    return this.#table.wouldExceedCredit(identityOf(command, user));
+  /** Region time of the oldest write that is remembered; Infinity without any. */
+  get idleSince(): number {
+    const [oldest] = this.#inOrder().values();
+    return Math.min(oldest?.usedAt ?? Infinity, this.#evicted.idleSince);
   }
 
   /** Checks a command before it is applied. */
   lookup(command: Command, user: number): SessionLookup {
-    const identity = identityOf(command, user);
-    const known = this.#table.lookup(identity, user);
-    if (known.kind !== "duplicate") return known;
-    const { result: record } = known;
-    if (!record.startsWith(fingerprintOf(command))) return { kind: "reused" };
-    if (command.kind === CommandKind.CMD_CLAIM)
-      return command.value === null ? { kind: "duplicate", result: APPLIED } : { kind: "new" };
-    if (stateOf(record) === STATE.done) return { kind: "duplicate", result: payloadOf(record) };
-    if (stateOf(record) === STATE.lost) return { kind: "applied" };
-    const [deleted, { start, end }] = [rangesOf(record), rangeOf(command)];
-    if (deleted.some((range) => coversRange(range, start, end))) return { kind: "duplicate", result: APPLIED };
-    if (deleted.some((range) => overlaps(range, { start, end }))) return { kind: "divided" };
-    // The claim may be from one side of a merge, and the other side may have evicted the result.
-    return this.#table.lookup({ ...identity, seq: UNUSED_SEQ }, user);
+    if (command.kind === CommandKind.CMD_CLAIM) return { kind: "new" };
+    const [id, fingerprint] = [idOf(command, user), fingerprintOf(command)];
+    const record = this.#records.get(id);
+    if (record?.fingerprint === fingerprint) {
+      if (typeof record.place !== "object")
+        return record.result === undefined ? { kind: "applied" } : { kind: "duplicate", result: record.result };
+      const { start, end } = rangeOf(command);
+      if (record.place.some((range) => coversRange(range, start, end))) return { kind: "duplicate", result: APPLIED };
+      if (record.place.some((range) => overlaps(range, { start, end }))) return { kind: "divided" };
+    }
+    if (this.#evicted.mayHave(id, fingerprint, command.issuedAt)) return { kind: "expired" };
+    return record === undefined || record.fingerprint === fingerprint ? { kind: "new" } : { kind: "reused" };
   }
 
   /** Remembers a command that {@link IdempotencyKeys.lookup} found new. Returns false if its result is too large. */
-  record(command: Command, result: Uint8Array, origin: Origin, timestamp: number): boolean {
-    if (command.idempotency?.provisional === true && isFailedCondition(result)) return true;
-    const [identity, fingerprint] = [identityOf(command, origin.user), fingerprintOf(command)];
-    const known = this.#table.lookup(identity, origin.user);
-    const before = known.kind === "duplicate" ? known.result : fingerprint + STATE.claimed;
-    const keep = (record: string): boolean => this.#table.record(identity, fromLatin1(record), origin, timestamp);
+  record(command: Command, result: Uint8Array, user: number, usedAt: number): boolean {
+    if (isProvisionalFailure(command, result)) return true;
+    const [id, fingerprint] = [idOf(command, user), fingerprintOf(command)];
+    const known = this.#records.get(id);
     if (command.kind === CommandKind.CMD_CLAIM) {
-      if (command.value === null || !keep(fingerprint + STATE.done + toLatin1(command.value))) keep(before);
+      const { value } = command;
+      if (value !== null && value.length <= LARGEST_RESULT_BYTES && known?.fingerprint === fingerprint)
+        this.#append(id, { ...known, usedAt, result: toLatin1(value) });
       return true;
     }
-    const isRange = command.kind === CommandKind.CMD_DELETE_RANGE;
-    if (keep(isRange ? withRanges(before, [rangeOf(command)]) : fingerprint + STATE.done + toLatin1(result)))
-      return true;
-    keep(fingerprint + STATE.lost);
-    return false;
+    const place =
+      command.kind === CommandKind.CMD_DELETE_RANGE
+        ? united(rangesOf(known), [rangeOf(command)])
+        : toLatin1(primaryKeyOf(command));
+    const isKept = result.length <= LARGEST_RESULT_BYTES;
+    this.#append(id, { usedAt, fingerprint, result: isKept ? toLatin1(result) : undefined, place });
+    return isKept;
   }
 
-  /** See {@link SessionTable.expire}. */
-  expire(idleMs: number, timestamp: number, issuedBefore: number): void {
-    this.#table.expire(idleMs, timestamp, issuedBefore);
+  /** Forgets what has outlived its key. Above `maxBytes`, drops large results, and only then evicts keys. */
+  expire(timestamp: number, maxBytes = Infinity): void {
+    for (const [id, { usedAt }] of this.#inOrder()) {
+      if (usedAt > timestamp - KEY_LIFETIME_MS) break;
+      this.#set(id, undefined);
+    }
+    this.#evicted.expire(timestamp - KEY_LIFETIME_MS);
+    this.#dropResults(maxBytes - this.#keyBytes - this.#evicted.bytes);
+    this.#evictKeys(maxBytes);
+  }
+
+  /** Takes over records and watermarks of level 12. A watermark then refuses only the dates just before it. */
+  adopt(records: Iterable<Entry>, watermarks: Iterable<readonly [user: number, date: number]>, nowMs: number): void {
+    this.#unite(records);
+    for (const [user, date] of watermarks) this.#evicted.addDates(user, date - KEY_LIFETIME_MS, date, nowMs);
   }
 
   /** Adds the keys of a merged neighbour. `shiftMs` converts its clock to this region's. */
   absorb(other: IdempotencyKeys, shiftMs: number): void {
-    // A replica that has restarted has no such empty table, and must reach the same ranks.
-    if (other.#table.records().size === 0) return;
-    this.#beforeMerge = this.takeDirty();
-    this.#table = mergeTables(this.#table, shifted(other.#table, shiftMs), joined).copy(POLICY);
+    this.#evicted.absorb(other.#evicted, shiftMs);
+    this.#unite([...other.#records].map(([id, record]) => [id, { ...record, usedAt: record.usedAt + shiftMs }]));
   }
 
-  /** See {@link SessionTable.takeDirty}. */
-  takeDirty(): Records {
-    const [earlier, records] = [this.#beforeMerge, this.#table.takeDirty()];
-    this.#beforeMerge = undefined;
-    return earlier === undefined ? records : new Map([...earlier, ...records]);
+  /** Keeps what belongs to the range `own`, and returns a table for each of `children`, which are in key order. */
+  split(own: KeyRange, children: readonly KeyRange[]): IdempotencyKeys[] {
+    const ranges = [own, ...children];
+    const partsOf = (record: KeyRecord): number[] => {
+      const { place } = record;
+      if (typeof place === "string") return [children.findLastIndex(({ start }) => start <= place) + 1];
+      return ranges.flatMap((range, at) => (belongsTo(record, range) ? at : []));
+    };
+    const shared = [...this.#records].filter(
+      ([, record]) => typeof record.place !== "string" && (record.place === undefined || partsOf(record).length > 1),
+    );
+    const fit = (entries: readonly Entry[]): boolean =>
+      entries.reduce((sum, [, record]) => sum + keyBytesOf(record) + largeBytesOf(record), 0) <=
+      COPIED_BYTES / children.length;
+    if (!fit(shared)) {
+      const small = shared.map(([id, record]): Entry => [id, withoutLargeResult(record)]);
+      if (fit(small)) for (const [id, record] of small) this.#set(id, record);
+      else this.#evict(shared);
+    }
+    this.#evicted.trim(COPIED_BYTES / children.length);
+    const tables = children.map(() => new IdempotencyKeys());
+    for (const table of tables) table.#evicted.absorb(this.#evicted, 0);
+    for (const [id, record] of this.#inOrder()) {
+      const parts = partsOf(record);
+      for (const table of parts.map((at) => tables[at - 1])) if (table !== undefined) table.#set(id, record);
+      if (parts[0] !== 0) this.#set(id, undefined);
+    }
+    return tables;
   }
 
-  load(id: string, record: SessionRecord): void {
-    this.#table.load(id, record);
+  /** Passes on an encoder for each changed record, or undefined for a deleted one, under its id for `load`. */
+  takeDirty(put: (id: string, encode: (() => Buffer) | undefined) => void): void {
+    for (const id of this.#dirty) {
+      const record = this.#records.get(id);
+      put(STORED.key + id, record && (() => encodeSession(toStored(record))));
+    }
+    this.#dirty.clear();
+    this.#evicted.takeDirty((id, encode) => put(STORED.tombstone + id, encode));
   }
 
-  /** A copy for a child region; every record of it still has to be stored. */
-  copy(): IdempotencyKeys {
-    const copy = new IdempotencyKeys();
-    copy.#table = this.#table.copy();
-    return copy;
+  load(storedId: string, stored: SessionRecord): void {
+    const id = storedId.slice(1);
+    if (storedId.startsWith(STORED.tombstone)) {
+      this.#evicted.load(id, stored);
+      return;
+    }
+    this.#set(id, fromStored(stored));
+    this.#dirty.delete(id);
+    this.#isInOrder = false;
+  }
+
+  #append(id: string, record: KeyRecord): void {
+    this.#set(id, undefined);
+    this.#set(id, record);
+    if (this.#largeBytes > MAX_BYTES.results) this.#dropResults(MAX_BYTES.results * (1 - FREED_RATIO));
+    if (this.#keyBytes + this.#evicted.bytes > MAX_BYTES.keys) this.#evictKeys(MAX_BYTES.keys * (1 - FREED_RATIO));
+  }
+
+  /** A key may have been used for different requests in two regions. One of those then gets a tombstone. */
+  #unite(entries: Iterable<Entry>): void {
+    const displaced: Entry[] = [];
+    for (const [id, record] of entries) {
+      const known = this.#records.get(id);
+      if (known === undefined) this.#set(id, record);
+      else if (known.fingerprint !== record.fingerprint) displaced.push([id, record]);
+      else {
+        const place = typeof known.place === "object" ? united(known.place, rangesOf(record)) : known.place;
+        const usedAt = Math.max(known.usedAt, record.usedAt);
+        this.#set(id, { ...known, usedAt, place, result: known.result ?? record.result });
+      }
+    }
+    this.#evicted.add(displaced);
+    this.#isInOrder = false;
+  }
+
+  #dropResults(maxBytes: number): void {
+    for (const [id, record] of this.#oldest(this.#largeBytes - maxBytes, (_, one) => largeBytesOf(one)))
+      this.#set(id, withoutLargeResult(record));
+  }
+
+  /** Evicts the oldest keys of the heaviest users. */
+  #evictKeys(maxBytes: number): void {
+    const excess = (): number => this.#keyBytes + this.#evicted.bytes - maxBytes;
+    for (const [heaviest] of [...this.#keyBytesByUser].sort((a, b) => b[1] - a[1] || a[0] - b[0])) {
+      if (excess() <= 0) return;
+      const freed = this.#oldest(excess(), (id, record) => (userOf(id) === heaviest ? keyBytesOf(record) : 0));
+      this.#evict(freed);
+      this.#evicted.trim(maxBytes * TOMBSTONES_RATIO);
+      // The new tombstones leave a small excess, for which no other user must lose keys.
+      if (this.#keyBytesByUser.has(heaviest)) return;
+    }
+    this.#evicted.trim(maxBytes);
+  }
+
+  /** The oldest records that together free `bytes`. It takes all of one time or none, so that replicas agree. */
+  #oldest(bytes: number, freedBy: (id: string, record: KeyRecord) => number): Entry[] {
+    const taken: Entry[] = [];
+    let left = bytes;
+    for (const [id, record] of this.#inOrder()) {
+      if (left <= 0 && record.usedAt !== taken.at(-1)?.[1].usedAt) break;
+      const freed = freedBy(id, record);
+      if (freed > 0) taken.push([id, record]);
+      left -= freed;
+    }
+    return taken;
+  }
+
+  #evict(entries: readonly Entry[]): void {
+    this.#evicted.add(entries);
+    for (const [id] of entries) this.#set(id, undefined);
+  }
+
+  #set(id: string, record: KeyRecord | undefined): void {
+    const known = this.#records.get(id);
+    if (known === record) return;
+    if (known !== undefined) this.#count(id, known, -1);
+    if (record === undefined) this.#records.delete(id);
+    else {
+      this.#records.set(id, record);
+      this.#count(id, record, 1);
+    }
+    this.#dirty.add(id);
+  }
+
+  #count(id: string, record: KeyRecord, sign: 1 | -1): void {
+    const [user, bytes] = [userOf(id), sign * keyBytesOf(record)];
+    const ofUser = (this.#keyBytesByUser.get(user) ?? 0) + bytes;
+    if (ofUser === 0) this.#keyBytesByUser.delete(user);
+    else this.#keyBytesByUser.set(user, ofUser);
+    this.#keyBytes += bytes;
+    this.#largeBytes += sign * largeBytesOf(record);
+  }
+
+  #inOrder(): Map<string, KeyRecord> {
+    if (!this.#isInOrder) this.#records = new Map([...this.#records].sort((a, b) => a[1].usedAt - b[1].usedAt));
+    this.#isInOrder = true;
+    return this.#records;
   }
 }
 
-const fingerprintOf = ({ idempotency }: Command): string => toLatin1(idempotency?.fingerprint ?? EMPTY_BYTES);
+const united = (a: readonly KeyRange[], b: readonly KeyRange[]): readonly KeyRange[] =>
+  new RangeSet([...a, ...b]).ranges;
 
-/** Two keys of one slice share a seq by a chance of 2^-48. The later one then counts as reused. */
-function identityOf({ clientId: id, issuedAt }: Command, user: number): CommandIdentity {
-  const clientId = Buffer.allocUnsafe(16);
-  clientId.writeDoubleBE(Math.floor(issuedAt / SLICE_MS), clientId.writeDoubleBE(user));
-  let seq = 0;
-  for (let i = 0; i < 6; i++) seq = seq * 256 + (id[i] ?? 0);
-  return { clientId, seq: UNUSED_SEQ + 1 + seq, lowestOutstanding: 0, issuedAt };
-}
-
-function isFailedCondition(result: Uint8Array): boolean {
-  const { applied, error } = CommandResult.decode(result);
-  return !applied && (error === null || error.code === "CONDITION_FAILED");
-}
-
-function withRanges(record: string, more: readonly KeyRange[]): string {
-  const { ranges } = new RangeSet([...rangesOf(record), ...more]);
-  return record.slice(0, FINGERPRINT_BYTES) + STATE.ranges + JSON.stringify(ranges);
-}
-
-/** What two merging regions know of one key. */
-function joined(a: string, b: string): string {
-  if (stateOf(a) === STATE.ranges && stateOf(b) === STATE.ranges) return withRanges(a, rangesOf(b));
-  return stateOf(a) === STATE.claimed ? b : a;
-}
+const withoutLargeResult = (record: KeyRecord): KeyRecord =>
+  largeBytesOf(record) === 0 ? record : { ...record, result: undefined };

@@ -3,8 +3,8 @@
  * replica fills it at apply, so a new leader can respond to retries. A retry whose result is lost is still not applied
  * twice.
  */
-import { toLatin1, type Clock } from "@rhea/common";
-import type { CommandIdentity } from "./session-table.js";
+import { EMPTY_BYTES, toLatin1, type Clock } from "@rhea/common";
+import type { Command } from "@rhea/proto";
 
 const MAX_BYTES = 32 << 20;
 /** Twice the default timeout of a client call. */
@@ -12,7 +12,11 @@ const KEEP_MS = 20_000;
 /** A shorter result counts as this size, because it may pin a whole slab of Node's buffer pool. */
 const POOL_BYTES = 8 << 10;
 
-const keyOf = ({ clientId, seq }: CommandIdentity, user: number): string => `${toLatin1(clientId)}${seq}/${user}`;
+type Identity = Pick<Command, "clientId" | "seq"> & Partial<Pick<Command, "idempotency">>;
+
+/** Two regions may each have applied another request with one idempotency key. */
+const keyOf = ({ clientId, seq, idempotency }: Identity, user: number): string =>
+  `${toLatin1(clientId)}${seq}/${user}/${toLatin1(idempotency?.fingerprint ?? EMPTY_BYTES)}`;
 const weightOf = (result: Uint8Array): number => Math.max(result.length, POOL_BYTES);
 
 export class LargeResults {
@@ -29,11 +33,11 @@ export class LargeResults {
     return this.#bytes;
   }
 
-  get(command: CommandIdentity, user: number): Uint8Array | undefined {
+  get(command: Identity, user: number): Uint8Array | undefined {
     return this.#results.get(keyOf(command, user))?.result;
   }
 
-  put(command: CommandIdentity, user: number, result: Uint8Array): void {
+  put(command: Identity, user: number, result: Uint8Array): void {
     const key = keyOf(command, user);
     if (this.#results.has(key)) return;
     this.#results.set(key, { result, untilMs: this.#clock.monotonicMs() + KEEP_MS });

@@ -6,13 +6,14 @@
  * it. Old tables are eventually merged. A merged table stores a checksum of each part's keys, and reports an unknown
  * outcome for any other part with that seq.
  *
- * Commands with an idempotency key go to `idempotency-keys.ts`, whose records are stored with those of the tables.
+ * Commands with an idempotency key go to `region-keys.ts`, whose records are stored with those of the tables.
  */
 import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
-import { rulesAt, CommandKind, highestKeyOf, seqInPack, type Command } from "@rhea/proto";
+import { ROUTED_KEYS_LEVEL, rulesAt, CommandKind, highestKeyOf, seqInPack, type Command } from "@rhea/proto";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
-import { IdempotencyKeys } from "./idempotency-keys.js";
+import { RegionKeys } from "./region-keys.js";
 import { SessionTable, type CommandIdentity, type Origin, type SessionLookup } from "./session-table.js";
+import { trimForChildren, type OnDropped } from "./split-table.js";
 import { shifted, mergeTables } from "./merge-tables.js";
 
 /** Beyond this many tables, the two at the oldest boundary are merged. Changing it needs a feature level. */
@@ -24,8 +25,6 @@ const BOUNDARY_BYTES = 512;
  * colon, then the id within the table.
  */
 const POSITION_DIGITS = 16;
-/** Stands before the ids of the idempotency keys' records. It is longer than any client's id too. */
-const IDEMPOTENCY_PREFIX = "idempotency-keys:";
 
 /** Comparisons are divided too, with `perRegion`. */
 const DIVISIBLE: ReadonlySet<CommandKind> = new Set([
@@ -47,15 +46,12 @@ interface Part {
 
 type Records = ReturnType<SessionTable["takeDirty"]>;
 
-const NO_KEYS = { bytes: 0, idleSince: Infinity } as const;
-
 const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isMerged: false });
 
 /** What code outside apply may use. A new method stays hidden from it until it is listed here. */
 export type ReadonlySessions = Pick<
   RegionSessions,
   | "size"
-  | "idempotencyKeys"
   | "tableCount"
   | "bytes"
   | "excessRewriteBytes"
@@ -65,7 +61,7 @@ export type ReadonlySessions = Pick<
   | "lookup"
   | "isNewPack"
   | "copy"
->;
+> & { readonly keys: Pick<RegionKeys, "bytes" | "current" | "claimed"> };
 
 export class RegionSessions {
   /** The only table of a range that no merge has touched; else undefined. */
@@ -74,8 +70,7 @@ export class RegionSessions {
   #parts: Part[];
   /** Records of the parts themselves, and of former tables, that are still to be stored or deleted. */
   #rearranged: Records | undefined;
-  /** Undefined until the region sees one, so that other regions pay nothing. */
-  #keys: IdempotencyKeys | undefined;
+  #keys = new RegionKeys();
   #wasRearranged = false;
 
   constructor() {
@@ -89,8 +84,8 @@ export class RegionSessions {
   }
 
   /** Idempotency keys count neither in `size` and `bytes` nor in `idleSince`, because they expire on their own. */
-  get idempotencyKeys(): Pick<SessionTable, "bytes" | "idleSince"> {
-    return this.#keys?.table ?? NO_KEYS;
+  get keys(): RegionKeys {
+    return this.#keys;
   }
 
   get tableCount(): number {
@@ -108,7 +103,7 @@ export class RegionSessions {
   /** See {@link SessionTable.excessRewriteBytes}. */
   get excessRewriteBytes(): number {
     const ofClients = this.#plain?.excessRewriteBytes ?? this.#sum(({ excessRewriteBytes }) => excessRewriteBytes);
-    return ofClients + (this.#keys?.table.excessRewriteBytes ?? 0);
+    return ofClients + this.#keys.claimed.excessRewriteBytes;
   }
 
   /**
@@ -135,7 +130,7 @@ export class RegionSessions {
   }
 
   wouldExceedCredit(command: Command, user = 0): boolean {
-    if (command.idempotency !== null) return this.#keys?.wouldExceedCredit(command, user) ?? false;
+    if (command.idempotency !== null) return this.#keys.wouldExceedCredit(command, user);
     return this.#partsOf(command).some(({ table }) => table.wouldExceedCredit(command));
   }
 
@@ -144,7 +139,7 @@ export class RegionSessions {
    * enough.
    */
   lookup(command: Command, user = 0): SessionLookup {
-    if (command.idempotency !== null) return this.#keys?.lookup(command, user) ?? { kind: "new" };
+    if (command.idempotency !== null) return this.#keys.lookup(command, user);
     if (this.#plain !== undefined) return this.#plain.lookup(command, user);
     const found = this.#partsOf(command).map((part) => lookupIn(part, command, user));
     return (
@@ -154,8 +149,7 @@ export class RegionSessions {
 
   /** See {@link SessionTable.record}. */
   record(command: Command, result: Uint8Array, origin: Origin, timestamp: number): boolean {
-    if (command.idempotency !== null)
-      return (this.#keys ??= new IdempotencyKeys()).record(command, result, origin, timestamp);
+    if (command.idempotency !== null) return this.#keys.record(command, result, origin, timestamp);
     if (this.#plain !== undefined) return this.#plain.record(command, result, origin, timestamp);
     const cached = this.#partsOf(command, rulesAt(origin.featureLevel).recordsAllParts).map(({ table, isMerged }) => {
       const stored = isMerged && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
@@ -188,11 +182,6 @@ export class RegionSessions {
     if (parts.length < this.#parts.length) this.#rearrange(parts);
   }
 
-  /** See {@link SessionTable.expire}. */
-  expireIdempotencyKeys(idleMs: number, timestamp: number, issuedBefore = Infinity): void {
-    this.#keys?.expire(idleMs, timestamp, issuedBefore);
-  }
-
   /**
    * Adds a merged neighbour's tables to those of `range`. `shiftMs` converts the neighbour's clock to this region's,
    * which reads `timestamp`.
@@ -204,8 +193,7 @@ export class RegionSessions {
   ): void {
     const { shiftMs } = other;
     const neighbour = other.sessions as RegionSessions; // to read its private fields
-    const keys = neighbour.#keys;
-    if (keys !== undefined) (this.#keys ??= new IdempotencyKeys()).absorb(keys, shiftMs);
+    this.#keys.absorb(neighbour.#keys, shiftMs);
     const own = this.#within(range);
     const theirs = neighbour
       .#within(other.range)
@@ -222,8 +210,7 @@ export class RegionSessions {
   /** See {@link SessionTable.takeDirty}; the ids are those for {@link RegionSessions.load}. */
   takeDirty(): Records {
     const records = this.#takeDirtyOfClients();
-    if (this.#keys !== undefined)
-      for (const [id, record] of this.#keys.takeDirty()) records.set(IDEMPOTENCY_PREFIX + id, record);
+    this.#keys.takeDirty(records);
     return records;
   }
 
@@ -242,10 +229,7 @@ export class RegionSessions {
       this.#plain?.load(id, record);
       return;
     }
-    if (id.startsWith(IDEMPOTENCY_PREFIX)) {
-      (this.#keys ??= new IdempotencyKeys()).load(id.slice(IDEMPOTENCY_PREFIX.length), record);
-      return;
-    }
+    if (this.#keys.load(id, record)) return;
     this.#plain = undefined;
     const [at, inner] = [Number(id.slice(0, POSITION_DIGITS)), id.slice(POSITION_DIGITS + 1)];
     const part = (this.#parts[at] ??= newPart());
@@ -259,10 +243,31 @@ export class RegionSessions {
       };
   }
 
-  /** A copy for a child region; every record of it still has to be stored. */
+  /**
+   * Applies a split that leaves this region the range `own`, and returns the sessions of each child. `onDropped` gets
+   * the recent results that the children lack.
+   */
+  split(
+    own: KeyRange,
+    children: readonly KeyRange[],
+    { featureLevel, timestamp }: { readonly featureLevel: number; readonly timestamp: number },
+    onDropped: OnDropped,
+  ): RegionSessions[] {
+    const inherited = this.#copyWith(new RegionKeys());
+    if (featureLevel >= ROUTED_KEYS_LEVEL)
+      for (const { table } of inherited.#parts)
+        trimForChildren(table, children.length * this.#parts.length, timestamp, onDropped);
+    return this.#keys.split(own, children).map((keys) => inherited.#copyWith(keys));
+  }
+
+  /** Every record of the copy still has to be stored. */
   copy(): RegionSessions {
+    return this.#copyWith(this.#keys.copy());
+  }
+
+  #copyWith(keys: RegionKeys): RegionSessions {
     const copy = new RegionSessions();
-    copy.#keys = this.#keys?.copy();
+    copy.#keys = keys;
     if (this.#plain === undefined) copy.#rearrange(this.#parts);
     else copy.#parts = [{ ...newPart(), table: (copy.#plain = this.#plain.copy()) }];
     return copy;

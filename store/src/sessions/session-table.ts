@@ -20,7 +20,7 @@ import { rulesAt } from "@rhea/proto";
 import { RESULT_HEAD_BYTES, emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 
 /** Size limits for one cached result and for one session. Results without a value are always cached. */
-const LARGEST_RESULT_BYTES = 256 << 10;
+export const LARGEST_RESULT_BYTES = 256 << 10;
 const CLIENT_BYTES = 4 << 20;
 const PLAIN_RESULT_BYTES = 32;
 /** Above this size, the heaviest user's oldest sessions are evicted until 1/64 is free. */
@@ -252,6 +252,28 @@ export class SessionTable {
     return new Map([...this.#watermarks, ...this.#sessions].map(([id, record]) => [String(id), record]));
   }
 
+  /** The sessions, least recently used first. */
+  byUse(): [id: string, session: Readonly<Session>][] {
+    return [...this.#inOrder()];
+  }
+
+  /** Keeps only the fact that the command was applied. */
+  dropResult(clientId: string, seq: number): void {
+    const session = this.#sessions.get(clientId);
+    const bytes = session?.results.get(seq)?.length;
+    if (session === undefined || bytes === undefined) return;
+    session.results.set(seq, undefined);
+    session.resultBytes -= bytes;
+    this.#count(session, -bytes);
+    this.#dirty.add(clientId);
+  }
+
+  /** Raises its user's watermark instead. Call it only before {@link SessionTable.copy}, which recounts the ranks. */
+  dropSession(clientId: string, timestamp: number): void {
+    const session = this.#sessions.get(clientId);
+    if (session !== undefined) this.#drop(clientId, session, timestamp);
+  }
+
   /** A copy for a child region; every record of it still has to be stored. */
   copy(policy = this.#policy): SessionTable {
     const table = new SessionTable(policy);
@@ -355,7 +377,8 @@ function idOf(clientId: Uint8Array): string {
   return isSame ? lastId : (lastId = toLatin1(clientId));
 }
 
-const weightOf = (session: Session): number =>
+/** The estimated memory of a session. */
+export const weightOf = (session: Pick<Session, "results" | "resultBytes">): number =>
   SESSION_BYTES + RESULT_BYTES * session.results.size + session.resultBytes;
 
 const storedBytes = (session: Session): number => RESULT_HEAD_BYTES * session.results.size + session.resultBytes;

@@ -4,7 +4,16 @@
  * It stores nothing before the commit.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, toLatin1 } from "@rhea/common";
-import { Command, CommandKind, CommandResult, TxnFailure, TxnResult, TxnStepKind, toBytes } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  CommandResult,
+  TxnFailure,
+  TxnResult,
+  TxnStepKind,
+  primaryKeyOf,
+  toBytes,
+} from "@rhea/proto";
 import type { KeyValue, TxnRecord, TxnStepInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { RangeIndex } from "../base/range-index.js";
@@ -14,13 +23,12 @@ import { inKeyOrder, keepsTtls } from "../region/commands/decision.js";
 import { fencedError } from "../region/epoch-errors.js";
 import type { Region } from "../region/region.js";
 import { responseToDuplicate } from "../region/duplicates.js";
-import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
+import { respondWith, type PendingCommand, type ReplySink } from "../region/reply-sink.js";
 import {
   checkOf,
   isCheck,
   listsItsWrites,
   operationsOf,
-  primaryKeyOf,
   recordKeyOf,
   remoteOperations,
 } from "../region/transactions/operations.js";
@@ -153,12 +161,11 @@ export class TransactionCoordinator {
 
 /** Responds, and returns true, if the region refuses the command or already has its result. */
 function respondsAtOnce(region: Region, pending: PendingCommand, epoch: Epoch): boolean {
-  const { id, sink, command } = pending;
+  const { command } = pending;
   const withLowerKeys = { start: "", end: region.descriptor.end };
   const range = toLatin1(primaryKeyOf(command)) < region.descriptor.start ? region.descriptor : withLowerKeys;
-  const response = region.proposals.refusal(pending, epoch, range) ?? earlierResult(region, pending);
-  if (response instanceof RheaError) sink.error(id, response);
-  else if (response !== undefined) sink.command(id, response);
+  const response = region.proposals.earlyResponse(pending, epoch, range) ?? earlierResult(region, pending);
+  if (response !== undefined) respondWith(pending, response);
   return response !== undefined;
 }
 
@@ -193,6 +200,8 @@ async function findFailedLocalCheck(
 function earlierResult(region: Region, { command, user = 0 }: PendingCommand): Uint8Array | RheaError | undefined {
   if (command.clientId.length === 0) return undefined;
   const known = region.sessions.lookup(command, user);
+  // A watermark of level 12 may refuse the key until the region applies its next entry.
+  if (command.idempotency !== null && known.kind === "expired") return undefined;
   return known.kind === "new" ? undefined : responseToDuplicate(region, command, user, known);
 }
 

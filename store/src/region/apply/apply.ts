@@ -63,7 +63,7 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   const [first] = entryCommands;
   // A frozen merge source must not change, not even its clock: its replicas are at different applied indexes when the
   // merge commits.
-  if (!region.isFrozen) region.beginEntry(timestamp, proposed !== undefined);
+  if (!region.isFrozen) region.beginEntry(timestamp, proposed !== undefined, first?.featureLevel);
   else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK)
     return finish({ respond: () => proposed?.fail(frozenError(region)) });
   if (region.isFenced && !entryCommands.every(({ command }) => passesFence(command)))

@@ -21,7 +21,7 @@ import { prefetchForApply } from "../prefetch.js";
 import { ENTRY_KEYS } from "../proposals.js";
 import type { Region } from "../region.js";
 import type { ReplicatedState } from "../replicated-state.js";
-import { ProposedEntry } from "../reply-sink.js";
+import { ProposedEntry, respondWith } from "../reply-sink.js";
 import { deferOrReject } from "../transactions/apply-guards.js";
 import { checksRanges } from "../transactions/range-checks.js";
 import { scanRanges } from "../transactions/scan-ranges.js";
@@ -246,12 +246,8 @@ export function respondFromSession(
   if (pending === undefined) return true;
   const response =
     repeated.bytes > REPEATED_BYTES ? tooMuchRead(region, true) : responseToDuplicate(region, command, user, known);
-  if (response instanceof RheaError) pending.sink.error(pending.id, response);
-  else {
-    repeated.bytes += response.length;
-    pending.sink.onValuesRead?.(response.length);
-    pending.sink.command(pending.id, response);
-  }
+  if (!(response instanceof RheaError)) repeated.bytes += response.length;
+  respondWith(pending, response);
   return true;
 }
 

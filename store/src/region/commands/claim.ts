@@ -1,6 +1,6 @@
 /**
- * CMD_CLAIM: records an idempotency key, and changes no row (docs/internals/idempotency-keys.md). It needs no grant,
- * because it reaches only its own user's keys.
+ * CMD_CLAIM: replaces the result of an idempotency key, and changes no row (docs/internals/idempotency-keys.md). A
+ * gateway of 0.4.0 sends one without a result before each write, for which it needs no grant.
  */
 import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";

@@ -138,13 +138,6 @@ export function checkOf(entry: KeyValue): KeyValue {
   return { ...entry, ops: entry.ops & CHECKS, value: EMPTY_BYTES, remove: false, ttlMs: 0 };
 }
 
-/** The highest key. Its region coordinates and commits the transaction. Clients route the command by the same rule. */
-export function primaryKeyOf({ entries, key }: Command): Uint8Array {
-  let highest = entries[0]?.key ?? key;
-  for (const own of entries.map(highestKeyOf)) if (Buffer.compare(own, highest) > 0) highest = own;
-  return highest;
-}
-
 /** Whether the keys for which a command lists no write are only read. A procedure may write any of its keys. */
 export const listsItsWrites = ({ kind }: Command): boolean => kind === CommandKind.CMD_TRANSACTION;
 

@@ -19,6 +19,7 @@ import type { CommandInit, KeyValueInit, TxnStepInit } from "@rhea/proto";
 import { attemptToProto } from "../../format/merge-record.js";
 import { encodeSequence } from "../../region/commands/decision.js";
 import { FIRST_TERM } from "../../region/split.js";
+import { KEY_LIFETIME_MS } from "../../sessions/idempotency-keys.js";
 import { REGION, bytes } from "../test-engine.js";
 import type { Recorder } from "./recorder.js";
 
@@ -191,12 +192,15 @@ async function idempotencyKeys(log: Recorder): Promise<void> {
 }
 
 async function splitAndMerge(log: Recorder): Promise<void> {
+  const beyond = keyed(4, { kind: Kind.CMD_PUT, ...row("w", "1") });
+  await log.log("put with a key, before a split", beyond);
   await log.log("split", {
     kind: Kind.CMD_SPLIT,
     split: { splitKey: bytes("m"), childRegionId: CHILD, childPeerIds: [21] },
   });
   await log.call("put beyond the region", { kind: Kind.CMD_PUT, ...row("y", "1") });
   await log.call("put in the child", { kind: Kind.CMD_PUT, ...row("y", "1") }, CHILD);
+  await log.log("repeat a put in the child", beyond, CHILD);
   await log.log("delete a part of a range", keyed(3, deleteRange("l", "m")));
   await log.log("delete its other part", keyed(3, deleteRange("m", "n")), CHILD);
   const begin = async (): Promise<Uint8Array> => {
@@ -228,8 +232,10 @@ async function maintenance(log: Recorder): Promise<void> {
     value: toBytes(Sweep, { begins: true, rows: ["da", "dx", "dy"].map(bytes) }),
   });
   await log.log("expire sessions", { kind: Kind.CMD_EXPIRE_SESSIONS, step: ttlMs });
-  await log.log("expire idempotency keys", { kind: Kind.CMD_EXPIRE_SESSIONS, step: ttlMs, idempotency: {} });
-  await log.log("claim an expired key", keyed(1, CLAIM));
+  await log.log("evict idempotency keys", { kind: Kind.CMD_EXPIRE_SESSIONS, idempotency: { maxBytes: 1_100 } });
+  await log.log("repeat an evicted key", keyed(1, { kind: Kind.CMD_GET_SEQUENCE, key, step: 1 }));
+  log.nowMs += KEY_LIFETIME_MS;
+  await log.log("expire idempotency keys", { kind: Kind.CMD_EXPIRE_SESSIONS, idempotency: {} });
 }
 
 async function standby(log: Recorder): Promise<void> {

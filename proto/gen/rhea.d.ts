@@ -1541,10 +1541,12 @@ export declare const RegionOperations: MessageCodec<RegionOperations, RegionOper
 export interface KvRequests {
   hello: ClientHello | null;
   regions: RegionOperations[];
+  cancelledId: number;
 }
 export interface KvRequestsInit {
   readonly hello?: ClientHelloInit | null | undefined;
   readonly regions?: readonly RegionOperationsInit[] | undefined;
+  readonly cancelledId?: number | undefined;
 }
 export declare const KvRequests: MessageCodec<KvRequests, KvRequestsInit>;
 export interface ClientHello {

@@ -2715,19 +2715,22 @@ export const RegionOperations = { encode: writeRegionOperations, decode: (bytes)
 function readKvRequests(r) {
   let $hello = null;
   let $regions = [];
+  let $cancelledId = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $hello = readClientHello(r); r.leave(end); break; }
       case 18: { const end = r.enter(); $regions.push(readRegionOperations(r)); r.leave(end); break; }
+      case 24: $cancelledId = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { hello: $hello, regions: $regions };
+  return { hello: $hello, regions: $regions, cancelledId: $cancelledId };
 }
-function writeKvRequests({ hello: $hello, regions: $regions }, w = new Writer()) {
+function writeKvRequests({ hello: $hello, regions: $regions, cancelledId: $cancelledId }, w = new Writer()) {
   if ($hello != null) writeClientHello($hello, w.uint32(10).fork()).ldelim();
   if ($regions != null) for (let i = 0; i < $regions.length; i++) writeRegionOperations($regions[i], w.uint32(18).fork()).ldelim();
+  if ($cancelledId != null && $cancelledId !== 0) w.uint32(24).uint64($cancelledId);
   return w;
 }
 export const KvRequests = { encode: writeKvRequests, decode: (bytes) => readKvRequests(readerOf(bytes)) };

@@ -22,6 +22,7 @@ const OTHER_FIELDS = 64;
 const TAG = {
   hello: 10,
   regions: 18,
+  cancelledId: 24,
   regionId: 8,
   confVer: 16,
   version: 24,
@@ -38,6 +39,8 @@ export type RequestPart =
   | { readonly kind: "operation"; readonly region: RegionHead; readonly operation: KvOperation }
   /** A read with too many keys, which was not decoded. */
   | { readonly kind: "too long"; readonly id: number }
+  /** The client has abandoned a long poll. */
+  | { readonly kind: "cancel"; readonly id: number }
   /** A point at which the caller may yield to other work. */
   | { readonly kind: "nothing" };
 
@@ -117,16 +120,18 @@ export function decodeCommand(bytes: Uint8Array): Command {
  */
 export function* requestParts(bytes: Uint8Array): Generator<RequestPart, undefined> {
   if (bytes.length <= SHORT_BYTES) {
-    const { hello, regions } = KvRequests.decode(bytes);
+    const { hello, regions, cancelledId } = KvRequests.decode(bytes);
     if (hello !== null) yield { kind: "hello", hello };
     for (const region of regions)
       for (const operation of region.operations) yield { kind: "operation", region, operation };
+    if (cancelledId !== 0) yield { kind: "cancel", id: cancelledId };
     return;
   }
   for (const reader = new Reader(bytes); reader.pos < reader.len; yield NOTHING) {
     const tag = reader.tag();
     if (tag === TAG.hello) yield { kind: "hello", hello: decodeAtMost(ClientHello, reader.bytes(), 0) };
     else if (tag === TAG.regions) yield* regionParts(reader.bytes());
+    else if (tag === TAG.cancelledId) yield { kind: "cancel", id: Number(reader.uint64()) };
     else skip(reader, tag);
   }
 }

@@ -214,7 +214,11 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   abandon(operation: Operation): void {
     if (operation.connection !== this) return;
     if (operation.state === "sent") {
-      if (this.#inflight.get(operation.requestId)?.isLongPoll === true) this.#longPolls--;
+      if (this.#inflight.get(operation.requestId)?.isLongPoll === true) {
+        this.#longPolls--;
+        // Otherwise it would keep its place in a lock's queue, and its memory, until it times out.
+        this.#stream?.send({ cancelledId: operation.requestId });
+      }
       this.#inflight.delete(operation.requestId);
       if (this.#queue.length > 0) this.#schedule();
     }

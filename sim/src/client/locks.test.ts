@@ -50,6 +50,23 @@ describe("a lock", () => {
     assert.match(`${error.code} ${error.message}`, /^LOCK_HELD lock "job" is held by "worker-7"/);
   });
 
+  it("goes to the next waiter at once if those before it have given up", async () => {
+    const { a, b, client, time, finish } = await makeLocks();
+    await finish(a.lock());
+    const stop = new AbortController();
+    const cancelled = [1, 2, 3].map(() =>
+      rejection(client.lock("job", { leaseMs: 1_000 }).lock({ signal: stop.signal })),
+    );
+    await time.advance(100);
+    const waiting = b.lock();
+    await time.advance(100);
+    stop.abort();
+    await finish(Promise.all(cancelled));
+    const sinceMs = time.nowMs;
+    await finish(Promise.all([a.unlock(), waiting]));
+    assert.ok(time.nowMs - sinceMs < 50, `after ${time.nowMs - sinceMs} ms`);
+  });
+
   it("is lost before its lease ends at the store, counted from the request", async () => {
     const { a, time, proxy, lost, finish } = await makeLocks({ leaseMs: 1_000, watchdog: false });
     proxy.responseDelayMs = 400;

@@ -10,6 +10,8 @@ import type { ParkedRead, ReplySink } from "./reply-sink.js";
 
 /** A woken waiter may be gone. If the lock is still free after this delay, twice as many are woken. */
 const GRACE_MS = 50;
+/** A waiter whose poll of at least `minPollMs` has timed out keeps its place for `ms`, in which it polls again. */
+const BETWEEN_POLLS = { minPollMs: 1_000, ms: 100 } as const;
 const FREE = { exists: false } as const;
 const RETRY = { exists: true } as const;
 
@@ -22,8 +24,9 @@ interface Owner {
 interface Waiter {
   /** When its caller began to wait, over all its reads; monotonic ms. */
   readonly sinceMs: number;
-  readonly respond: ParkedRead["respond"];
-  readonly timer: TimerHandle;
+  /** Undefined between two polls. */
+  respond: ParkedRead["respond"] | undefined;
+  timer: TimerHandle;
 }
 
 /** The waiters for one lock. Invariant: it is not empty, and the timer runs. */
@@ -57,21 +60,31 @@ export class LockWaits {
     }
     const { clock, scheduler } = this.#region.context.env;
     const queue = this.#queues?.get(key) ?? { key, waiters: [], freeAt, burst: 1, timer: undefined };
-    const leave = (): void => {
-      waiter.timer.cancel();
-      queue.waiters.splice(queue.waiters.indexOf(waiter), 1);
-      if (queue.waiters.length === 0) this.#end(queue);
-    };
+    const leave = (): void => this.#remove(queue, waiter);
     const { respond } = sink.park(id, LIMITS.keyBytes, leave);
     const timer = scheduler.setTimer(Math.min(waitMs, LOCK_LIMITS.waitMs), () => {
-      leave();
+      waiter.respond = undefined;
+      if (waitMs < BETWEEN_POLLS.minPollMs) leave();
+      else waiter.timer = scheduler.setTimer(BETWEEN_POLLS.ms, leave);
       respond(RETRY);
     });
     const waiter: Waiter = { sinceMs: clock.monotonicMs() - waitedMs, respond, timer };
     queue.waiters.splice(queue.waiters.findLastIndex(({ sinceMs }) => sinceMs <= waiter.sinceMs) + 1, 0, waiter);
-    if (queue.waiters.length > 1) return;
-    (this.#queues ??= new Map()).set(key, queue);
-    this.#recheck(queue);
+    if (queue.waiters.length === 1) {
+      (this.#queues ??= new Map()).set(key, queue);
+      this.#recheck(queue);
+    }
+    // Polls name no caller, but those of one caller began to wait at about the same time.
+    const kept = queue.waiters.find(
+      (other) => other.respond === undefined && Math.abs(other.sinceMs - waiter.sinceMs) <= BETWEEN_POLLS.ms,
+    );
+    if (kept !== undefined) this.#remove(queue, kept);
+  }
+
+  #remove(queue: WaitQueue, waiter: Waiter): void {
+    waiter.timer.cancel();
+    queue.waiters.splice(queue.waiters.indexOf(waiter), 1);
+    if (queue.waiters.length === 0) this.#end(queue);
   }
 
   /** Called for every row that the region writes or deletes. */
@@ -105,7 +118,7 @@ export class LockWaits {
     if (queue.waiters.length === 0) this.#end(queue);
     for (const { timer, respond } of first) {
       timer.cancel();
-      respond(result);
+      respond?.(result);
     }
   }
 

@@ -28,8 +28,8 @@ export interface ReplySink {
    */
   whenReady?(read: ReadyRead): void;
   /**
-   * Parks a long-poll read, which then counts only as `bytes` of memory. `onGone` is called if the client disconnects.
-   * Throws SERVER_BUSY. If absent, reads cannot be parked.
+   * Parks a long-poll read, which then counts only as `bytes` of memory. `onGone` is called if the client disconnects
+   * or abandons it. Throws SERVER_BUSY, CANCELLED. If absent, reads cannot be parked.
    */
   park?(id: number, bytes: number, onGone: () => void): ParkedRead;
 }

@@ -222,6 +222,9 @@ export class ClientStream {
       case "too long":
         this.#responses.error(part.id, tooManyKeys(LIMITS.readKeys));
         return;
+      case "cancel":
+        this.#parked.cancel(part.id);
+        return;
       case "nothing":
     }
   }

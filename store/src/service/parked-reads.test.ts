@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FEATURE_LEVEL, CommandKind, ReadKind, type ReadInit } from "@rhea/proto";
+import { FEATURE_LEVEL, CommandKind, KvRequests, ReadKind, toBytes, type ReadInit } from "@rhea/proto";
 import { REGION, bytes, execute, openAtLevel, settled } from "../testing/test-engine.js";
 import { serveUsers } from "../testing/test-users.js";
 
@@ -103,6 +103,38 @@ describe("reads that wait for a lock", () => {
     const last = await ask([wait()]);
     await command(CommandKind.CMD_UNLOCK);
     assert.deepEqual(last.heard, ["0 free"]);
+  });
+
+  it("leave at once when their client cancels them, even before they are parked", async () => {
+    const { ask, command, time, engine } = await openStore();
+    const first = await ask([wait(), wait(500)]);
+    first.stream.onMessage(toBytes(KvRequests, { cancelledId: 1 }));
+    const regions = [
+      { regionId: REGION, ...engine.internal(REGION)!.descriptor.epoch, operations: [{ id: 2, read: wait(900) }] },
+    ];
+    first.stream.onMessage(toBytes(KvRequests, { regions, cancelledId: 2 }));
+    await time.settle();
+    await command(CommandKind.CMD_UNLOCK);
+    assert.deepEqual([first.heard, engine.admission.memory.usedBytes], [["2 CANCELLED", "0 free"], 0]);
+  });
+
+  it("keep their place between two polls", async () => {
+    const { ask, command, time } = await openStore();
+    const [first, later] = [await ask([wait(500, 1_000)]), await ask([wait()])];
+    await time.advance(1_000);
+    await command(CommandKind.CMD_UNLOCK);
+    assert.deepEqual([first.heard, later.heard], [["0 held"], []]);
+    await time.advance(50);
+    assert.deepEqual(later.heard, ["0 free"]);
+  });
+
+  it("hold one place only once they have polled again", async () => {
+    const { ask, command, time } = await openStore();
+    await ask([wait(500, 1_000)]);
+    await time.advance(1_002);
+    const { heard } = await ask([wait(1_501)]);
+    await command(CommandKind.CMD_UNLOCK);
+    assert.deepEqual(heard, ["0 free"]);
   });
 
   it("need a grant for the lock's key", async () => {

@@ -146,7 +146,7 @@ export class FaultProxy {
       return delivery === "serve" || delivery === "apply-and-drop";
     };
     client.listen({
-      onMessage: ({ hello, regions }) => {
+      onMessage: ({ hello, regions, cancelledId }) => {
         if (this.hung.has(storeId)) return;
         const operations = regions.flatMap((region) => region.operations).length;
         if (operations > 0) this.messages.push({ storeId, operations, regions: regions.length });
@@ -157,7 +157,7 @@ export class FaultProxy {
           timeoutMs,
           operations: operations.filter((operation) => passes(regionId, operation)),
         }));
-        const send = (): void => void store.send({ hello, regions: passed });
+        const send = (): void => void store.send({ hello, regions: passed, cancelledId });
         const hasRead = regions.some((region) => region.operations.some(({ read }) => read !== null));
         if (this.readDelayMs !== undefined && hasRead) this.#time.plan(this.readDelayMs(storeId), send);
         else send();

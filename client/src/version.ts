@@ -24,8 +24,12 @@ const FORMAT = /^v([\da-z]{1,11})-([\da-z]{1,11})$/;
 
 export const isVersion = (value: unknown): boolean => typeof value === "string" && FORMAT.test(value);
 
+/** Formatting a large id costs more than all else that a scan does for an entry. */
+let lastCluster = { id: 0, prefix: "v0-" };
+
 export function encodeVersion(clusterId: number, revision: number): Version {
-  return `v${clusterId.toString(RADIX)}-${revision.toString(RADIX)}`;
+  if (lastCluster.id !== clusterId) lastCluster = { id: clusterId, prefix: `v${clusterId.toString(RADIX)}-` };
+  return lastCluster.prefix + revision.toString(RADIX);
 }
 
 /** Throws INVALID_ARGUMENT, naming `path`, for anything that {@link encodeVersion} cannot return. */

@@ -53,6 +53,11 @@ export async function runGoReadme(folder: string, url: string): Promise<void> {
   assert.match(await go(["test", "-v", "."], app, { ...env, PATH: pathWithRhea(folder) }), /PASS: TestPut/);
 }
 
-export function runPythonReadme(folder: string, env: NodeJS.ProcessEnv, url: string): Promise<void> {
-  return runExample("python", url, (code) => output([PYTHON, "-c", code], folder, env));
+export async function runPythonReadme(folder: string, env: NodeJS.ProcessEnv, url: string): Promise<void> {
+  await runExample("python", url, (code) => output([PYTHON, "-c", code], folder, env));
+  const [fixture, ...others] = blocksOf("clients/python/README.md").slice(2);
+  assert.deepEqual(others, []);
+  writeFileSync(join(folder, "test_readme.py"), fixture!.code);
+  const pytest = [PYTHON, "-m", "pytest", "test_readme.py"];
+  assert.match(await output(pytest, folder, { ...env, PATH: pathWithRhea(folder) }), /1 passed/);
 }

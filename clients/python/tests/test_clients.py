@@ -1,25 +1,18 @@
-"""What only Python has. RHEA_URL names a gateway. The scenarios of all clients are in e2e/clients."""
+"""What only Python has."""
 
 import asyncio
-import gc
 import inspect
-import multiprocessing
-import os
 import pickle
 import threading
 import unittest
 import uuid
 
+from support import URL, Case
+
 from rheakv import AsyncClient, Check, Client, ConditionFailedError, LeaseLostError
 
-URL = os.environ["RHEA_URL"]
 
-
-class BlockingTest(unittest.TestCase):
-    def setUp(self):
-        self.kv = self.enterContext(Client(URL))
-        self.key = f"python/{uuid.uuid4()}"
-
+class BlockingTest(Case):
     def test_has_the_methods_and_parameters_of_the_asyncio_client(self):
         def surface(client):
             methods = {name: getattr(client, name) for name in dir(client) if name[0] != "_" or name == "__init__"}
@@ -39,22 +32,6 @@ class BlockingTest(unittest.TestCase):
         (entry,) = self.kv.list(self.key, keys_only=True)
         self.assertEqual(vars(entry), {"key": self.key, "version": version, "ttl": None})
 
-    def test_works_in_a_forked_child_and_then_in_the_parent(self):
-        self.kv.put(self.key, "parent")
-        child = multiprocessing.get_context("fork").Process(target=self.kv.put, args=(self.key, "child"))
-        child.start()
-        child.join()
-        self.assertEqual(self.kv.get(self.key).value, b"child")
-
-    def test_ends_its_thread_when_it_is_dropped(self):
-        before, kv = set(threading.enumerate()), Client(URL)
-        kv.get(self.key)
-        (thread,) = (each for each in set(threading.enumerate()) - before if each.name == "rheakv")
-        del kv
-        gc.collect()
-        thread.join(60)
-        self.assertFalse(thread.is_alive())
-
     def test_continues_a_watch_in_a_later_loop(self):
         watch = self.kv.watch(key=self.key)
         for value in (b"1", b"2"):
@@ -69,6 +46,10 @@ class BlockingTest(unittest.TestCase):
     def test_refuses_arguments_that_would_write_something_else(self):
         self.assertRaises(TypeError, self.kv.put, self.key, 3)
         self.assertRaises(TypeError, self.kv.transaction, deletes=self.key)
+
+    def test_refuses_a_version_that_would_add_to_its_call(self):
+        for version in ("v1-1 session:x", "v1-1\nDELETE", 'v1-1"'):
+            self.assertRaises(ValueError, self.kv.put, self.key, "", if_version=version)
 
     def test_has_errors_that_can_be_sent_to_another_process(self):
         with self.assertRaises(ConditionFailedError) as caught:

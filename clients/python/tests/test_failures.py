@@ -8,31 +8,38 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from rheakv import Client, OutcomeUnknownError, RheaError
 
 TTL = 0.1
-DENIED = json.dumps({"status": 403, "code": "PERMISSION_DENIED", "detail": "", "maybeApplied": False})
+
+
+def problem(status, code):
+    return json.dumps({"status": status, "code": code, "detail": "", "maybeApplied": False})
+
+
+DENIED = problem(403, "PERMISSION_DENIED")
 
 
 class Gateway(BaseHTTPRequestHandler):
     def respond(self, status, body, header):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.send_response(status)
         self.send_header(*header)
         self.end_headers()
         self.wfile.write(body.encode())
 
-    def do_PUT(self):
-        threading.Event().wait(TTL)  # a response this late makes the client renew first
-        self.respond(204, "", ("ETag", '"v1-1"'))
-
     def do_POST(self):
-        self.respond(403, DENIED, ("Content-Type", "application/problem+json"))
-
-    def do_DELETE(self):
-        self.do_POST()
+        batch = self.rfile.read(int(self.headers["Content-Length"]))
+        if batch.startswith(b"POST /v1/sequences"):  # as a gateway of 0.4.0 answers any batch
+            self.respond(404, problem(404, "UNKNOWN_PATH"), ("Content-Type", "application/problem+json"))
+        elif batch.startswith(b"PUT"):
+            threading.Event().wait(TTL)  # a response this late makes the client renew first
+            self.respond(200, '0 204 0 etag:"v1-1"\n', ("Content-Type", "application/vnd.rhea.batch"))
+        else:
+            self.respond(403, DENIED, ("Content-Type", "application/problem+json"))
 
     def do_GET(self):
+        if self.path.startswith("/v1/kv/"):
+            return self.respond(200, "", ("ETag", 'W/"v1-br-gzip"'))
         position = "later" if "Last-Event-ID" in self.headers else "first"
         events = f"event: progress\ndata: {{}}\nid: {position}\n\nevent: problem\ndata: {DENIED}\n\n"
-        self.respond(200, events, ("Content-Type", "text/event-stream"))
+        return self.respond(200, events, ("Content-Type", "text/event-stream"))
 
     def log_message(self, *_):
         pass
@@ -48,6 +55,13 @@ class FailureTest(unittest.TestCase):
     def test_keep_alive_does_not_deny_its_write_if_the_first_renewal_fails(self):
         with self.assertRaises(OutcomeUnknownError), self.kv.keep_alive("k", "v", ttl=TTL):
             self.fail("it is held")
+
+    def test_says_to_upgrade_a_gateway_that_takes_no_batches(self):
+        with self.assertRaisesRegex(RheaError, "^VERSION_UNSUPPORTED: .* upgrade the cluster first"):
+            self.kv.sequence("k")
+
+    def test_finds_the_version_in_an_etag_that_a_proxy_has_changed(self):
+        self.assertEqual(self.kv.get("k").version, "v1-br")
 
     def test_a_failed_watch_has_the_position_of_its_last_progress(self):
         watch = self.kv.watch("k")

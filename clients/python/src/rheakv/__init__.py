@@ -5,6 +5,7 @@ sent. If it raises a RheaError other than OutcomeUnknownError, it was not applie
 """
 
 from ._blocking import Client, Watch
+from ._cache import Cache
 from ._client import AsyncClient
 from ._errors import (
     CompactedError,
@@ -15,7 +16,8 @@ from ._errors import (
     RheaError,
     UnavailableError,
 )
-from ._lease import Lease, LiveKey, Lock
+from ._lease import Lease
+from ._locks import LiveKey, Lock
 from ._values import Change, Check, Entry, Holder, KeyEntry, Put, TransactionResult
 from ._version import __version__
 from ._watch import AsyncWatch
@@ -23,6 +25,7 @@ from ._watch import AsyncWatch
 __all__ = [
     "AsyncClient",
     "AsyncWatch",
+    "Cache",
     "Change",
     "Check",
     "Client",

@@ -1,25 +1,26 @@
-"""The asyncio client, on which the blocking one is built."""
+"""The asyncio client. The blocking one runs the same coroutines, with another Runtime."""
 
-import asyncio
 import inspect
 import os
-import time
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import asynccontextmanager
-from dataclasses import replace
+from contextlib import asynccontextmanager, closing
 from itertools import count
 from typing import Literal, Self, overload
 
-from ._errors import CompactedError, ConditionFailedError, RheaError
-from ._gateways import Gateways, backoff
-from ._lease import LiveKey, Lock, acquire, hold, write_live_key
-from ._request import Request, Response
+from ._cache import Cache
+from ._errors import ConditionFailedError, RheaError
+from ._gateways import Config, Trace, backoff
+from ._lease import hold
+from ._locks import LiveKey, Lock, acquire, write_live_key
+from ._pages import Pages, list_all
+from ._request import Reply, Request
+from ._runtime import ASYNCIO, Runtime, now
+from ._stream import Staleness, Stream, refuse_coroutines
 from ._values import (
     Check,
     Data,
     Entry,
     Holder,
-    Json,
     KeyEntry,
     Put,
     TransactionResult,
@@ -29,20 +30,27 @@ from ._values import (
     to_field,
     to_holder,
     to_ms,
+    to_range,
     to_text,
 )
-from ._watch import AsyncWatch, observe
+from ._watch import AsyncWatch, Holders
+
+DELETE_PREFIX_LIMIT = 300.0
+"""Stores remember a deletion of a prefix only for a time."""
 
 Entries = list[Entry]
+Keys = list[str]
 """Inside a client's class, `list` is its method."""
 
 
 class AsyncClient:
-    """A client for the tasks of one event loop. All times are in seconds.
+    """A client for asyncio. Any tasks and event loops may share it, and so may the children of a fork.
 
-    A write that is cancelled may still be applied. To be told, pass `timeout` instead. Up to 32 calls are sent at
-    once, besides watches, renewals and waits for locks.
+    All times are in seconds. Concurrent calls are sent together, and each has its own result and timeout. A write that
+    is cancelled may still be applied. To be told, pass `timeout` instead.
     """
+
+    _runtime: Runtime = ASYNCIO
 
     def __init__(
         self,
@@ -50,6 +58,7 @@ class AsyncClient:
         *,
         credentials_dir: str | os.PathLike[str] | None = None,
         timeout: float = 30,
+        trace: Trace | None = None,
     ) -> None:
         """Checks the arguments. It does not connect.
 
@@ -59,8 +68,11 @@ class AsyncClient:
         rotate, and used only with https. Default: /var/run/rhea, if it exists. Without ca.crt, the system's CAs apply.
 
         `timeout` is the default limit of a call with all its retries, but not of a wait for a lock or for changes.
+
+        `trace` gets the name of each call and its key or prefix, and returns a context manager that the call runs in.
+        Each page of a list is a call, and the block of a lock or live key ends with the call "release".
         """
-        self._gateways = Gateways(endpoints, credentials_dir, timeout)
+        self._config = Config(self._runtime, endpoints, credentials_dir, timeout, trace)
 
     async def __aenter__(self) -> Self:
         return self
@@ -70,24 +82,30 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Ends all calls, watches and leases with the code CLOSED. Locks and live keys are left to expire."""
-        await self._gateways.close()
+        await self._config.gateways.close()
 
-    async def _send(self, request: Request, timeout: float | None) -> Response:
-        return await self._gateways.send(request, self._gateways.deadline(timeout))
+    async def _send(self, operation: str, key: Data, request: Request, timeout: float | None) -> Reply:
+        with self._config.trace(operation, key):
+            return await self._config.gateways.send(request, self._config.deadline(timeout))
 
-    async def _find(self, request: Request, timeout: float | None) -> Response | None:
+    async def _find(self, request: Request, deadline: float) -> Reply | None:
         try:
-            return await self._send(request, timeout)
+            return await self._config.gateways.send(request, deadline)
         except RheaError as error:
             if error.code == "NOT_FOUND":
                 return None
             raise
 
-    async def get(self, key: Data, *, timeout: float | None = None) -> Entry | None:
-        """Reads a key linearizably, and returns None if it does not exist."""
-        if (got := await self._find(Request.on_key("GET", "kv", key), timeout)) is None:
-            return None
-        ttl = int(got.headers["Rhea-Ttl-Ms"]) / 1000 if "Rhea-Ttl-Ms" in got.headers else None
+    async def get(self, key: Data, *, stale: bool = False, timeout: float | None = None) -> Entry | None:
+        """Reads a key linearizably, and returns None if it does not exist.
+
+        With `stale`, any replica answers, also without a quorum, and its value may be of any age.
+        """
+        with self._config.trace("get", key):
+            request = Request.on_key("GET", "kv", key, stale=stale or None)
+            if (got := await self._find(request, self._config.deadline(timeout))) is None:
+                return None
+        ttl = int(got.headers["rhea-ttl-ms"]) / 1000 if "rhea-ttl-ms" in got.headers else None
         return Entry(to_text(to_bytes(key)), got.body, got.version, ttl)
 
     async def put(
@@ -110,15 +128,19 @@ class AsyncClient:
         """
         request = Request.on_key("PUT", "kv", key, ttlMs=to_ms(ttl), keepTtl=keep_ttl)
         request.body = to_bytes(value)
-        return (await self._send(request.only_if(if_version, if_absent), timeout)).version
+        return (await self._send("put", key, request.only_if(if_version, if_absent), timeout)).version
 
     async def delete(self, key: Data, *, if_version: str | None = None, timeout: float | None = None) -> None:
         """Removes a key, if it exists. Raises ConditionFailedError unless it has `if_version`."""
-        await self._send(Request.on_key("DELETE", "kv", key).only_if(if_version), timeout)
+        await self._send("delete", key, Request.on_key("DELETE", "kv", key).only_if(if_version), timeout)
 
     async def delete_prefix(self, prefix: Data, *, timeout: float | None = None) -> None:
-        """Removes all keys with a prefix, which must not be empty. It is atomic only within each region."""
-        await self._send(Request.post("delete-prefix", to_field("prefix", prefix)), timeout)
+        """Removes all keys with a prefix, which must not be empty. It is atomic only within each region.
+
+        Its timeout is at most five minutes.
+        """
+        seconds = min(self._config.deadline(timeout) - now(), DELETE_PREFIX_LIMIT)
+        await self._send("delete_prefix", prefix, Request.post("delete-prefix", to_field("prefix", prefix)), seconds)
 
     async def update(
         self, key: Data, change: Callable[[bytes | None], Data | Awaitable[Data]], *, timeout: float | None = None
@@ -127,15 +149,24 @@ class AsyncClient:
 
         `change` gets None if the key does not exist. It is called again if somebody else writes first.
         """
-        update = Update(self, key, timeout)
-        while True:
-            value = change(await update.read())
-            if entry := await update.write(await value if inspect.isawaitable(value) else value):
-                return entry
+        deadline, conflicts = self._config.deadline(timeout), count()
+        with self._config.trace("update", key):
+            while True:
+                old = await self._find(Request.on_key("GET", "kv", key), deadline)
+                value = change(None if old is None else old.body)
+                request = Request.on_key("PUT", "kv", key, keepTtl=None if old is None else True)
+                request.only_if(None if old is None else old.version, old is None)
+                request.body = to_bytes(await value if inspect.isawaitable(value) else value)
+                try:
+                    written = await self._config.gateways.send(request, deadline)
+                    return Entry(to_text(to_bytes(key)), request.body, written.version)
+                except ConditionFailedError:
+                    await self._config.gateways.sleep(min(backoff(next(conflicts)) / 4, deadline - now()))
 
     async def sequence(self, name: Data, count: int = 1, *, timeout: float | None = None) -> range:
         """Takes numbers that no other caller gets. A sequence begins at 0."""
-        block = (await self._send(Request.on_key("POST", "sequences", name, step=count), timeout)).json
+        request = Request.on_key("POST", "sequences", name, step=count)
+        block = (await self._send("sequence", name, request, timeout)).json
         return range(block["start"], block["end"])
 
     async def transaction(
@@ -160,7 +191,7 @@ class AsyncClient:
             "deletes": [to_field("key", key) for key in deletes],
             "puts": [from_put(put) for put in writes],
         }
-        result = (await self._send(Request.post("txn", body), timeout)).json
+        result = (await self._send("transaction", "", Request.post("txn", body), timeout)).json
         found = [None if got.get("absent") else to_entry(got) for got in result["gets"]]
         return TransactionResult(found, [put.get("version", "") for put in result["puts"]])
 
@@ -173,6 +204,8 @@ class AsyncClient:
         end: Data = "",
         keys_only: Literal[False] = False,
         reverse: bool = False,
+        limit: int | None = None,
+        stale: bool = False,
         timeout: float | None = None,
     ) -> AsyncGenerator[Entry]: ...
 
@@ -185,6 +218,8 @@ class AsyncClient:
         end: Data = "",
         keys_only: bool,
         reverse: bool = False,
+        limit: int | None = None,
+        stale: bool = False,
         timeout: float | None = None,
     ) -> AsyncGenerator[Entry | KeyEntry]: ...
 
@@ -196,40 +231,39 @@ class AsyncClient:
         end: Data = "",
         keys_only: bool = False,
         reverse: bool = False,
+        limit: int | None = None,
+        stale: bool = False,
         timeout: float | None = None,
     ) -> AsyncGenerator[Entry | KeyEntry]:
         """Yields the entries with `prefix`, from `start` and below `end`, as they were at one instant.
 
         It reads page by page, and `timeout` applies to each. It raises CompactedError if the snapshot has expired, as
         it may when a page takes the caller over a minute.
+
+        It ends after `limit` entries. With `stale`, pages are read as in `get`, and do not show one instant.
         """
-        request = Request.on_range("kv", prefix, start, end, keysOnly=keys_only, reverse=reverse)
-        async for entries in pages(self._gateways, request, timeout):
-            for entry in entries:
+        pages = self._pages(prefix, start, end, keys_only, reverse, limit, stale)
+        while pages.has_more:
+            for entry in await self._read_page(pages, prefix, timeout):
                 yield KeyEntry.of(entry) if keys_only else entry
 
-    async def _list_all(self, request: Request, timeout: float | None) -> tuple[Entries, Json]:
-        """Returns all entries and the last page. It starts again if the snapshot expires."""
-        deadline = self._gateways.deadline(timeout)
-        entries: Entries = []
-        failures = count()
-        while True:
-            try:
-                page = (await self._gateways.send(request, deadline)).json
-            except CompactedError:
-                entries, request.query["cursor"] = [], None
-                await asyncio.sleep(backoff(next(failures)))
-                continue
-            entries += map(to_entry, page["entries"])
-            if "cursor" not in page:
-                return entries, page
-            request.query["cursor"] = page["cursor"]
+    def _pages(
+        self, prefix: Data, start: Data, end: Data, keys_only: bool, reverse: bool, limit: int | None, stale: bool
+    ) -> Pages:
+        query = to_range(prefix, start, end) | {"keysOnly": keys_only, "reverse": reverse, "stale": stale or None}
+        return Pages(self._config, query, limit)
+
+    async def _read_page(self, pages: Pages, prefix: Data, timeout: float | None) -> Entries:
+        with self._config.trace("list", prefix):
+            return await pages.read(self._config.deadline(timeout))
 
     async def list_for_transaction(
         self, prefix: Data = "", *, start: Data = "", end: Data = "", timeout: float | None = None
     ) -> tuple[Entries, Check]:
         """Returns up to 16,384 entries, and a check that holds until a key there is added, written or removed."""
-        entries, page = await self._list_all(Request.on_range("kv", prefix, start, end, forTransaction=True), timeout)
+        query = to_range(prefix, start, end) | {"forTransaction": True}
+        with self._config.trace("list_for_transaction", prefix):
+            entries, page = await list_all(self._config, query, timeout)
         return entries, Check({"rangeToken": page["rangeToken"]})
 
     async def list_and_watch(
@@ -239,12 +273,16 @@ class AsyncClient:
         start: Data = "",
         end: Data = "",
         previous: bool = False,
+        on_stale: Callable[[RheaError], object] | None = None,
+        on_recovered: Callable[[], object] | None = None,
         timeout: float | None = None,
     ) -> tuple[Entries, AsyncWatch]:
-        """Returns the entries of one instant, and a watch of exactly the changes after it."""
-        request = Request.on_range("watch", prefix, start, end, previous=previous)
-        entries, page = await self._list_all(Request("GET", "kv", request.query | {"forWatch": True}), timeout)
-        return entries, AsyncWatch(self._gateways, request, page["position"])
+        """Returns the entries of one instant, and a watch of exactly the changes after it. See `watch`."""
+        query = to_range(prefix, start, end) | {"previous": previous}
+        with self._config.trace("list_and_watch", prefix):
+            entries, page = await list_all(self._config, query | {"forWatch": True}, timeout)
+        staleness = Staleness(f"the watch of {prefix!r}", on_stale, on_recovered)
+        return entries, AsyncWatch(self._config, query, page["position"], staleness)
 
     async def watch(
         self,
@@ -255,23 +293,50 @@ class AsyncClient:
         end: Data = "",
         previous: bool = False,
         position: str | None = None,
+        on_stale: Callable[[RheaError], object] | None = None,
+        on_recovered: Callable[[], object] | None = None,
         timeout: float | None = None,
     ) -> AsyncWatch:
         """Returns a watch of every change after this call, of a range or of one `key`.
 
         `previous` adds the replaced values. `position` resumes an earlier watch that had the same arguments.
+
+        Within 45 s of the start of an outage, the loop over the watch calls `on_stale` with the cause, or by default
+        logs a warning. It keeps reconnecting, and then calls `on_recovered`.
         """
-        request = Request.on_range("watch", prefix, start, end, previous=previous)
-        if key is not None:
-            if prefix or start or end:
-                raise ValueError("give either key, or any of prefix, start and end")
-            request.query = {"key": to_bytes(key), "previous": previous}
-        first = replace(request, query=request.query | {"from": position}, headers={})
-        events = self._gateways.follow(first, self._gateways.deadline(timeout))
-        try:
-            return AsyncWatch(self._gateways, request, (await anext(events))[0].id)
-        finally:
-            await events.aclose()
+        if key is not None and (prefix or start or end):
+            raise ValueError("give either key, or any of prefix, start and end")
+        query = (to_range(prefix, start, end) if key is None else {"key": to_bytes(key)}) | {"previous": previous}
+        stream = Stream(self._config, Request.get("watch", query | {"from": position}, {}), None)
+        with self._config.trace("watch", key or prefix), closing(stream):
+            first = await stream.next(self._config.deadline(timeout))
+        staleness = Staleness(f"the watch of {key or prefix!r}", on_stale, on_recovered)
+        return AsyncWatch(self._config, query, first.id, staleness)
+
+    async def cache(
+        self,
+        prefix: Data = "",
+        *,
+        start: Data = "",
+        end: Data = "",
+        on_change: Callable[[Keys], object] | None = None,
+        on_stale: Callable[[RheaError], object] | None = None,
+        on_recovered: Callable[[], object] | None = None,
+        on_error: Callable[[RheaError], object] | None = None,
+        timeout: float | None = None,
+    ) -> Cache:
+        """Returns a copy of a range in memory, with every write that was acknowledged before the call.
+
+        `on_change` gets the keys that each update has written or removed. `on_stale` and `on_recovered` are as in
+        `watch`. `on_error` is told if the cache fails for good, which by default is logged. They run on the cache's
+        task, or thread, and an exception in one ends the cache.
+        """
+        refuse_coroutines(on_change, on_error)
+        staleness = Staleness(f"the cache of {prefix!r}", on_stale, on_recovered)
+        cache = Cache(self._config, to_range(prefix, start, end), staleness, on_change, on_error)
+        with self._config.trace("cache", prefix):
+            await cache._start(timeout)
+        return cache
 
     @asynccontextmanager
     async def keep_alive(
@@ -281,8 +346,15 @@ class AsyncClient:
 
         If the key is lost, or anybody writes or deletes it, the block is cancelled and raises LeaseLostError.
         """
-        async with hold(await write_live_key(self._gateways, key, value, ttl, if_absent, timeout)) as live:
+        async with hold(self._config, await self._write_live_key(key, value, ttl, if_absent, timeout)) as live:
             yield live
+
+    async def _write_live_key(
+        self, key: Data, value: Data, ttl: float, if_absent: bool, timeout: float | None
+    ) -> LiveKey:
+        with self._config.trace("keep_alive", key):
+            deadline = self._config.deadline(timeout)
+            return await write_live_key(self._config.gateways, key, value, ttl, if_absent, deadline)
 
     @asynccontextmanager
     async def lock(
@@ -292,57 +364,25 @@ class AsyncClient:
 
         `ttl` is 0.1 s to 24 hours. If the lock is lost, the block is cancelled and raises LeaseLostError.
 
-        By default it waits through any outage. With `wait`, it raises LockHeldError after that time, or fails up to
-        the client's timeout later if no gateway answers. A grant that crosses a cancellation is left to expire.
+        Waiters are woken in order. By default it waits through any outage. With `wait`, it raises LockHeldError after
+        that time, or fails up to the client's timeout later if no gateway answers. A grant that crosses a
+        cancellation is released.
         """
-        async with hold(await acquire(self._gateways, name, ttl, holder, wait)) as lock:
+        async with hold(self._config, await self._acquire(name, ttl, holder, wait)) as lock:
             yield lock
+
+    async def _acquire(self, name: Data, ttl: float, holder: Data, wait: float | None) -> Lock:
+        with self._config.trace("lock", name):
+            return await acquire(self._config.gateways, name, ttl, holder, wait)
 
     async def holder(self, name: Data, *, timeout: float | None = None) -> Holder | None:
         """Reads a lock, and returns None if it is free."""
-        got = await self._find(Request.on_key("GET", "locks", name), timeout)
+        with self._config.trace("holder", name):
+            got = await self._find(Request.on_key("GET", "locks", name), self._config.deadline(timeout))
         return None if got is None else to_holder(got.json)
 
-    def observe(self, name: Data) -> AsyncGenerator[Holder | None]:
+    async def observe(self, name: Data) -> AsyncGenerator[Holder | None]:
         """Yields a lock's holder, now and after each change, through any outage. It can skip one that has gone."""
-        return observe(self._gateways, name)
-
-
-async def pages(gateways: Gateways, request: Request, timeout: float | None) -> AsyncGenerator[Entries]:
-    while True:
-        page = (await gateways.send(request, gateways.deadline(timeout))).json
-        yield [to_entry(entry) for entry in page["entries"]]
-        if "cursor" not in page:
-            return
-        request.query["cursor"] = page["cursor"]
-
-
-class Update:
-    """The two steps of an update. The caller's function runs between them, on the caller's thread."""
-
-    def __init__(self, client: AsyncClient, key: Data, timeout: float | None) -> None:
-        self._client, self._key, self._deadline = client, key, client._gateways.deadline(timeout)
-        self._conflicts = count()
-        self._version: str | None = None
-
-    async def read(self) -> bytes | None:
-        old = await self._client.get(self._key, timeout=self._deadline - time.monotonic())
-        self._version = None if old is None else old.version
-        return None if old is None else old.value
-
-    async def write(self, value: Data) -> Entry | None:
-        """Returns None after a conflict."""
-        exists, timeout = self._version is not None, self._deadline - time.monotonic()
-        try:
-            version = await self._client.put(
-                self._key,
-                value,
-                keep_ttl=exists or None,
-                if_version=self._version,
-                if_absent=not exists,
-                timeout=timeout,
-            )
-        except ConditionFailedError:
-            await asyncio.sleep(backoff(next(self._conflicts)) / 4)
-            return None
-        return Entry(to_text(to_bytes(self._key)), to_bytes(value), version)
+        with closing(Holders(self._config, name)) as holders:
+            while True:
+                yield await holders.next_holder()

@@ -11,10 +11,7 @@ class Event:
 
 
 class EventParser:
-    """Returns only complete events, so a broken stream yields neither data without its id nor the reverse.
-
-    httpx's own line reader also splits at U+2028 and other characters that a value may contain.
-    """
+    """Returns only complete events, so a broken stream yields neither data without its id nor the reverse."""
 
     def __init__(self) -> None:
         self._line = bytearray()

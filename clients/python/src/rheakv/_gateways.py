@@ -1,30 +1,35 @@
 """Sends requests to the gateways, with retries."""
 
-import asyncio
-import json
+import atexit
 import logging
 import math
 import os
 import random
-import time
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from contextlib import AsyncExitStack, aclosing, asynccontextmanager, suppress
+import sys
+import threading
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from itertools import count
 from typing import Any
-from urllib.parse import urlencode, urlsplit
+from weakref import WeakKeyDictionary, WeakSet
 
-import httpx
-
-from ._connections import Connections
+from ._connections import Endpoint, Pool
+from ._credentials import Credentials
 from ._errors import OutcomeUnknownError, RheaError, UnavailableError
-from ._events import Event, EventParser
-from ._request import AttemptError, Request, Response, uuid7
+from ._queue import Queue
+from ._request import Failure, Kind, Reply, Request
+from ._runtime import THREADS, Runtime, Signal, Work, now, run
+from ._sessions import Sessions
+from ._values import Data, to_bytes, to_text
 
 IDLE_LIMIT = 30.0
 """Three of a gateway's heartbeats."""
-CONNECT_LIMIT = 5.0
-CONCURRENT_CALLS = 32
-"""httpx's work per request grows with its connections, so a larger burst would only delay renewals."""
+EXIT_LIMIT = 2.0
+"""How long closing or exiting waits for releases in the background."""
+CONCURRENT_LISTS = 16
+
+Trace = Callable[[str, str], AbstractContextManager[object]]
+UNTRACED = nullcontext()
 
 logger = logging.getLogger("rheakv")
 
@@ -36,211 +41,206 @@ def backoff(failures: int) -> float:
 
 def attempt_limit(deadline: float) -> float:
     """Leaves time to try another gateway if one hangs."""
-    return min(max((deadline - time.monotonic()) * 0.4, 1), IDLE_LIMIT)
+    return min(max((deadline - now()) * 0.4, 1), IDLE_LIMIT)
 
 
 class Gateways:
-    def __init__(
-        self, endpoints: str | Sequence[str], credentials_dir: str | os.PathLike[str] | None, timeout: float
-    ) -> None:
-        self._endpoints = [each.rstrip("/") for each in ([endpoints] if isinstance(endpoints, str) else endpoints)]
-        if not self._endpoints:
-            raise ValueError("there are no endpoints: give the URL of a gateway")
-        for endpoint in self._endpoints:
-            url = urlsplit(endpoint)
-            if url.scheme not in ("http", "https") or not url.hostname or url.port == 0 or set("?#@, ") & set(endpoint):
-                raise ValueError(f"endpoint {endpoint!r} is not a URL such as https://demo-gateway.rhea.svc")
-            if url.scheme == "http" and credentials_dir is not None:
-                raise ValueError(f"credentials are not sent to {endpoint}: use https")
-        if not timeout > 0:
-            raise ValueError(f"timeout must be positive, not {timeout}")
-        self.timeout = timeout
-        self._turn = 0
-        self._connections = Connections(credentials_dir)
-        self._slots = asyncio.Semaphore(CONCURRENT_CALLS)
-        self._is_closed = False
-        self._limits: set[asyncio.Timeout] = set()
+    """The state of a client in one process. In a forked child it is over, as if it were closed."""
 
-    def deadline(self, timeout: float | None) -> float:
-        return time.monotonic() + (self.timeout if timeout is None else timeout)
+    def __init__(self, pool: Pool, timeout: float) -> None:
+        self.pool, self.runtime, self.timeout = pool, pool.runtime, timeout
+        self._sessions = Sessions()
+        self._queues: WeakKeyDictionary[Any, dict[Kind, Queue]] = WeakKeyDictionary()
+        self._callers: set[int] = set()
+        """The threads that are in a queue."""
+        self.lock_waiters: dict[tuple[Any, bytes], list[Signal]] = {}
+        """For each scope and lock, the oldest first."""
+        self._sleepers: set[Signal] = set()
+        self._joiners: set[Signal] = set()
+        self._jobs: dict[object, Any] = {}
+        """What runs in the background, with its scope, or None for a cleanup."""
+        self._cleaner: Gateways | None = None
 
-    async def close(self) -> None:
-        self._is_closed = True
-        for limit in self._limits:
-            if not limit.expired():
-                limit.reschedule(0)
-        await self._connections.discard()
+    def closed_error(self) -> RheaError:
+        return RheaError("CLOSED", "the process has forked" if self.pool.is_inherited() else "the client is closed")
 
-    @asynccontextmanager
-    async def _limit(self, seconds: float) -> AsyncIterator[None]:
-        """Raises TimeoutError after this time, or when the client is closed."""
-        async with asyncio.timeout(0 if self._is_closed else seconds) as limit:
-            self._limits.add(limit)
-            try:
-                yield
-            finally:
-                self._limits.remove(limit)
-
-    async def sleep(self, seconds: float) -> None:
-        """Ends early if the client is closed."""
-        with suppress(TimeoutError):
-            async with self._limit(seconds):
-                await asyncio.Future()
-
-    def _is_over(self, deadline: float) -> bool:
-        return self._is_closed or time.monotonic() >= deadline
-
-    def _gave_up(self, last: AttemptError | None) -> RheaError:
-        if self._is_closed:
-            return RheaError("CLOSED", "the client is closed")
+    def gave_up(self, last: Failure | None) -> RheaError:
+        if self.pool.is_over():
+            return self.closed_error()
         error = UnavailableError("UNAVAILABLE", "timed out" + (f"; last failure: {last.error.detail}" if last else ""))
         error.__cause__ = last.error if last else None
         return error
 
-    async def _fail_over(self, turn: int, failure: AttemptError, failures: int, deadline: float) -> None:
-        """Moves on to the next endpoint, once for all the requests that have failed on this one, and backs off."""
-        if turn == self._turn:
-            self._turn += 1
-            if isinstance(failure.error.__cause__, TimeoutError):
-                # Behind one address, the idle connections may lead to the same dead gateway.
-                await self._connections.discard()
-        await self.sleep(min(max(backoff(failures), failure.retry_after), deadline - time.monotonic()))
+    def failure(self, reply: Reply) -> Failure:
+        """Also moves on to the next gateway, if that may help."""
+        failure = Failure(reply, self.pool.endpoint(self.pool.turn if reply.turn < 0 else reply.turn).url)
+        if failure.is_temporary or failure.error.code in ("UNAVAILABLE", "UNEXPECTED_RESPONSE", "VERSION_UNSUPPORTED"):
+            self.pool.fail_over(reply.turn, isinstance(reply.cause, TimeoutError))
+        return failure
 
-    async def send(self, request: Request, deadline: float) -> Response:
-        """Sends the request until it has a final answer or the deadline passes."""
-        async with AsyncExitStack() as stack:
-            if not (request.is_renewal or request.wait):
-                try:
-                    async with self._limit(deadline - time.monotonic()):
-                        await stack.enter_async_context(self._slots)
-                except TimeoutError:
-                    raise self._gave_up(None) from None
-            return await self._retry(request, deadline)
+    async def sleep(self, seconds: float, signal: Signal | None = None) -> None:
+        """Ends early if the client is closed, or the signal is set."""
+        signal = signal or self.runtime.signal()
+        try:
+            self._sleepers.add(signal)
+            if not self.pool.is_over():
+                await signal.wait(seconds)
+        finally:
+            self._sleepers.discard(signal)
 
-    async def _retry(self, request: Request, deadline: float) -> Response:
-        needs_key = request.method != "GET" and not request.is_renewal
-        limit = attempt_limit(deadline) + request.wait
-        last: AttemptError | None = None
-        is_unknown = False  # whether any attempt may have been applied
+    async def send(self, request: Request, deadline: float) -> Reply:
+        try:
+            return await self.resume(request, deadline)
+        finally:
+            request.end()
+
+    async def resume(self, request: Request, deadline: float) -> Reply:
+        """Sends the request until it has a final answer or the deadline passes. It can be resumed until its `end`."""
+        limit = attempt_limit(deadline - request.wait) + request.wait
+        last: Failure | None = None
         for failures in count():
-            if self._is_over(deadline):
-                error = self._gave_up(last)
+            if self.pool.is_over() or now() >= deadline:
+                error, is_refused = self.gave_up(last), False
                 break
-            if not is_unknown:
-                sent = time.monotonic()
-                if needs_key:
-                    request.headers["Idempotency-Key"] = uuid7()
-            turn = self._turn
-            try:
-                return await self._attempt(request, turn, min(limit, deadline - time.monotonic()), sent)
-            except AttemptError as failure:
-                is_unknown = needs_key and (is_unknown or failure.maybe_applied)
-                if not failure.is_temporary:
-                    error = failure.error
-                    # These are the write's recorded result. Any other refusal says nothing about an earlier attempt.
-                    is_unknown &= type(error) is RheaError and error.code != "NOT_FOUND"
-                    if turn == self._turn and error.code in ("UNAVAILABLE", "UNEXPECTED_RESPONSE"):
-                        self._turn += 1
-                    break
-                if last is None or not self._is_over(deadline):
-                    last = failure
-                await self._fail_over(turn, failure, failures, deadline)
-        if is_unknown:
+            if (reply := await self._attempt(request, limit, deadline)).is_success:
+                return reply
+            failure = self.failure(reply)
+            if failure.is_result:
+                raise failure.error
+            if request.identity and failure.error.code == "SESSION_EXPIRED" and "issueAt" in failure.problem:
+                issue_at, remembered = failure.problem["issueAt"], failure.problem.get("rememberedMs", 0)
+                failure.is_temporary = self._sessions.correct(request.identity, issue_at, remembered)
+                failure.maybe_applied = True
+            if not failure.is_temporary:
+                error, is_refused = failure.error, request.sends == 1 and not failure.maybe_applied
+                break
+            if last is None or now() < deadline:
+                last = failure
+            await self.sleep(min(max(backoff(failures), failure.retry_after), deadline - now()))
+        if request.identity and request.sends and not is_refused:
             raise OutcomeUnknownError(error.code, error.detail) from error.__cause__
         raise error
 
-    async def _attempt(self, request: Request, turn: int, limit: float, sent: float) -> Response:
-        async with AsyncExitStack() as stack:
-            response = await self._open(stack, request, turn, limit, whole=True)
-        if request.path.startswith("kv/"):
-            if request.method == "DELETE" or "ETag" in response.headers:
-                return Response(response.headers, response.content, {}, sent)
-        elif response.status_code == 204:
-            return Response(response.headers, b"", {}, sent)
-        elif response.headers.get("Content-Type", "").startswith("application/json"):
-            return Response(response.headers, b"", response.json(), sent)
-        raise AttemptError.from_response(self._endpoint(turn), response.status_code, response.content)
-
-    def _endpoint(self, turn: int) -> str:
-        return self._endpoints[turn % len(self._endpoints)]
-
-    async def _open(
-        self, stack: AsyncExitStack, request: Request, turn: int, limit: float, *, whole: bool
-    ) -> httpx.Response:
-        """Returns a successful response, which the stack closes."""
-        endpoint, maybe_sent = self._endpoint(turn), False
-
-        async def trace(name: str, _: object) -> None:
-            nonlocal maybe_sent
-            maybe_sent |= not name.startswith("connection.")
-
-        query = urlencode({name: value for name, value in request.query.items() if value is not None})
-        outgoing = httpx.Request(
-            request.method,
-            f"{endpoint}/v1/{request.path}?{query}",
-            headers=request.headers,
-            content=request.body,
-            extensions={"trace": trace, "timeout": {"connect": CONNECT_LIMIT}},
-        )
+    async def _attempt(self, request: Request, limit: float, deadline: float) -> Reply:
+        if self.runtime is not THREADS:
+            return await self._queue(request.kind).attempt(request, limit, deadline)
+        # A finalizer or a signal handler must not wait for the call that it has interrupted, nor for daemon threads
+        # that the interpreter has stopped.
+        if (thread := threading.get_ident()) in self._callers or sys.is_finalizing():
+            return await Queue(self.pool, self._sessions).attempt(request, limit, deadline)
         try:
-            async with self._limit(limit):
-                response = await stack.enter_async_context(self._connections.open(outgoing))
-                if whole or not response.is_success:
-                    await response.aread()
-        except (httpx.RequestError, OSError) as error:
-            raise AttemptError.from_connection(endpoint, error, maybe_sent) from None
-        if response.is_success:
-            return response
-        failure = AttemptError.from_response(endpoint, response.status_code, response.content)
-        if response.status_code == 429 and (seconds := response.headers.get("Retry-After", "")).isdecimal():
-            failure.retry_after = int(seconds)
-        raise failure
+            self._callers.add(thread)
+            return await self._queue(request.kind).attempt(request, limit, deadline)
+        finally:
+            self._callers.discard(thread)
 
-    async def follow(self, request: Request, deadline: float = math.inf) -> AsyncGenerator[tuple[Event, Any]]:
-        """Yields each event with its parsed data, and reconnects after the last one."""
-        last: AttemptError | None = None
-        failures, has_started = 0, False
-        while not self._is_over(deadline):
-            turn, events = self._turn, 0
+    def _queue(self, kind: Kind) -> Queue:
+        if kind == "wait":
+            return Queue(self.pool, self._sessions)
+        if (queues := self._queues.get(scope := self.runtime.scope())) is None:
+            queues = {"call": Queue(self.pool, self._sessions), "renewal": Queue(self.pool, self._sessions)}
+            queues["list"] = Queue(self.pool, self._sessions, batch_calls=1, width=CONCURRENT_LISTS)
+            self._queues[scope] = queues
+        return queues[kind]
+
+    def spawn(self, work: Work) -> bool:
+        """Starts work in the background, which must end soon after the client is closed."""
+        try:
+            return self._spawn(self.runtime, self.runtime.scope(), work)
+        except RuntimeError:  # no event loop is running
+            return False
+
+    def clean_up(self, work: Callable[["Gateways"], Awaitable[object]]) -> None:
+        """Finishes what a caller has abandoned. It gets a thread, where no cancellation or end of a loop reaches it."""
+        if self.pool.is_inherited():
+            return
+        if (cleaner := self._cleaner) is None:
+            cleaner = self._cleaner = Gateways(self.pool.fresh(THREADS), self.timeout)
+            _CLEANING.add(self)
+
+        async def job() -> None:
+            await work(cleaner)
+            cleaner.pool.close_idle(now())
+
+        self._spawn(THREADS, None, job)
+
+    def _spawn(self, runtime: Runtime, scope: Any, work: Work) -> bool:
+        async def job() -> None:
             try:
-                limit = min(attempt_limit(deadline), deadline - time.monotonic())
-                async with aclosing(self._stream(request, turn, limit)) as stream:
-                    async for event in stream:
-                        has_started, events = True, events + 1
-                        if events > 1:  # every stream has a first event, also one that fails right after it
-                            failures = 0
-                        if event.id:
-                            request.headers["Last-Event-ID"] = event.id
-                        yield event, json.loads(event.data)
-            except AttemptError as failure:
-                # An open stream ends with a 401 when its token expires. A CA that was good may be in rotation.
-                is_resumable = {507: True, 401: events > 0, 0: has_started}.get(failure.status, False)
-                if not (failure.is_temporary or is_resumable):
-                    raise failure.error from failure.error.__cause__
-                if failures == 3:
-                    logger.warning("a watch is interrupted, and keeps reconnecting: %s", failure.error)
-                last, failures = failure, failures + 1
-                await self._fail_over(turn, failure, failures - 1, deadline)
-        raise self._gave_up(last)
+                await work()
+            finally:
+                del self._jobs[work]
+                for signal in self._joiners.copy():
+                    signal.set()
 
-    async def _stream(self, request: Request, turn: int, limit: float) -> AsyncGenerator[Event]:
-        endpoint, parser = self._endpoint(turn), EventParser()
-        async with AsyncExitStack() as stack:
-            response = await self._open(stack, request, turn, limit, whole=False)
-            if not response.headers.get("Content-Type", "").startswith("text/event-stream"):
-                raise AttemptError.from_response(endpoint, response.status_code, b"")
-            chunks = response.aiter_bytes()
-            while True:
-                try:
-                    # Only a read is timed, so that a slow consumer does not count as a silent gateway.
-                    async with self._limit(limit):
-                        chunk = await anext(chunks, None)
-                    if chunk is None:
-                        raise ConnectionError("the stream has ended")
-                except (httpx.RequestError, OSError) as error:
-                    raise AttemptError.from_connection(endpoint, error, False) from None
-                limit = IDLE_LIMIT
-                for event in parser.feed(chunk):
-                    if event.name == "problem":
-                        raise AttemptError.from_response(endpoint, response.status_code, event.data)
-                    yield event
+        self._jobs[work] = scope
+        if not (has_started := runtime.spawn(job)):
+            del self._jobs[work]
+        return has_started
+
+    async def _join(self, runtime: Runtime, scope: Any) -> None:
+        if sys.is_finalizing() or self.pool.is_inherited():
+            return
+        signal, deadline = runtime.signal(), now() + EXIT_LIMIT
+        self._joiners.add(signal)
+        while now() < deadline and scope in self._jobs.copy().values():
+            await signal.wait(deadline - now())
+        self._joiners.discard(signal)
+
+    async def close(self) -> None:
+        self.pool.close()
+        for signal in self._sleepers.copy():
+            signal.set()
+        if self.runtime is not THREADS:  # a loop must not be closed with pending tasks
+            await self._join(self.runtime, self.runtime.scope())
+        await self._join(self.runtime, None)
+
+
+_CLEANING: WeakSet[Gateways] = WeakSet()
+
+
+@atexit.register
+def _finish_cleanups() -> None:
+    for gateways in list(_CLEANING):
+        run(gateways._join(THREADS, None))
+
+
+class Config:
+    """A client's arguments, from which each process gets its own Gateways."""
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        endpoints: str | Sequence[str],
+        credentials_dir: str | os.PathLike[str] | None,
+        timeout: float,
+        trace: Trace | None,
+    ) -> None:
+        parsed = [Endpoint(each) for each in ([endpoints] if isinstance(endpoints, str) else endpoints)]
+        if not parsed:
+            raise ValueError("there are no endpoints: give the URL of a gateway")
+        for endpoint in parsed:
+            if not endpoint.is_tls and credentials_dir is not None:
+                raise ValueError(f"credentials are not sent to {endpoint.url}: use https")
+        if not timeout > 0:
+            raise ValueError(f"timeout must be positive, not {timeout}")
+        self._timeout, self._trace = timeout, trace
+        self._gateways = Gateways(Pool(runtime, parsed, Credentials(credentials_dir)), timeout)
+        self._inherited: list[Gateways] = []
+        """A child keeps these sockets open, because an event loop that it has inherited may know their numbers."""
+
+    @property
+    def gateways(self) -> Gateways:
+        if (old := self._gateways).pool.is_inherited():
+            self._inherited.append(old)
+            self._gateways = Gateways(old.pool.fresh(old.runtime), self._timeout)
+            self._gateways.pool.is_closed = old.pool.is_closed
+        return self._gateways
+
+    def deadline(self, timeout: float | None) -> float:
+        if timeout is not None and math.isnan(timeout):
+            raise ValueError("timeout is not a number")
+        return now() + (self._timeout if timeout is None else timeout)
+
+    def trace(self, operation: str, key: Data) -> AbstractContextManager[object]:
+        return UNTRACED if self._trace is None else self._trace(operation, to_text(to_bytes(key)))

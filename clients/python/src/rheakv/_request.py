@@ -1,111 +1,187 @@
-"""A request, and what its failures mean."""
+"""A call, its reply, and their form in a batch (docs/internals/batches.md)."""
 
 import base64
 import json
-import os
 import re
 import ssl
-import time
-import uuid
 from dataclasses import dataclass, field
-from typing import Any, Self
-
-import httpx
+from typing import Any, Literal, Self
+from urllib.parse import quote_from_bytes
 
 from ._errors import ERRORS, ConditionFailedError, RheaError
+from ._runtime import now
+from ._sessions import Identity
 from ._values import Data, Json, to_bytes
 
+BATCH_TYPE = "application/vnd.rhea.batch"
+PAGE_TYPE = "application/vnd.rhea.page"
 TEMPORARY_STATUSES = (408, 429, 500, 502, 503, 504)
+ETAG = re.compile(r'(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"')
+"""A proxy that compresses may have added W/ or a suffix."""
+
+Kind = Literal["call", "renewal", "list", "wait"]
 
 
-@dataclass
+def to_query(query: Json) -> str:
+    """Leaves out what is None."""
+    text = ""
+    for name, value in query.items():
+        if isinstance(value, bool):
+            text += f"&{name}={str(value).lower()}"
+        elif value is not None:
+            text += f"&{name}={value if isinstance(value, int) else quote_from_bytes(to_bytes(value), '')}"
+    return text
+
+
+@dataclass(slots=True)
 class Request:
     method: str
-    path: str
-    query: dict[str, Any] = field(default_factory=dict)
-    """Parameters that are None are left out."""
+    target: str
     headers: dict[str, str] = field(default_factory=dict)
     body: bytes = b""
-    is_renewal: bool = False
-    """A renewal is safe to repeat, so it needs no Idempotency-Key."""
+    kind: Kind = "call"
+    """Chooses its queue. A renewal is safe to repeat, so it needs no identity."""
     wait: float = 0
     """How long the gateway may hold the request."""
+    waiting_since: float | None = None
+    """When the caller first tried a lock, by which it keeps its place in the lock's queue."""
+    identity: Identity | None = None
+    """Given when a write is first sent."""
+    sends: int = 0
+    """How many attempts may have reached the network."""
+    sent: float = 0
+    """No later than the attempt that was applied."""
 
     @classmethod
     def on_key(cls, method: str, route: str, key: Data, **query: object) -> Self:
-        """Encodes the key, because proxies rewrite paths with "//" or "..", and so does httpx."""
+        """Encodes the key, because proxies rewrite paths with "//" or ".."."""
         encoded = base64.urlsafe_b64encode(to_bytes(key)).decode()
-        return cls(method, f"{route}/{encoded}", {"keyEncoding": "base64url", **query})
+        return cls(method, f"/v1/{route}/{encoded}?keyEncoding=base64url{to_query(query)}")
 
     @classmethod
-    def on_range(cls, path: str, prefix: Data, start: Data, end: Data, **query: object) -> Self:
-        bounds = {"prefix": to_bytes(prefix), "start": to_bytes(start), "end": to_bytes(end)}
-        given = {name: data for name, data in bounds.items() if data} or {"prefix": b""}
-        return cls("GET", path, {**given, **query})
+    def get(cls, route: str, query: Json, headers: dict[str, str]) -> Self:
+        return cls("GET", f"/v1/{route}?{to_query(query)[1:]}", headers, kind="list")
 
     @classmethod
-    def post(cls, path: str, body: Json) -> Self:
-        return cls("POST", path, headers={"Content-Type": "application/json"}, body=json.dumps(body).encode())
+    def post(cls, route: str, body: Json) -> Self:
+        return cls("POST", f"/v1/{route}", body=json.dumps(body).encode())
 
     def only_if(self, version: str | None, absent: bool = False) -> Self:
         if version is not None:
-            if not (version.isascii() and version.isprintable()) or '"' in version:
+            if not (version.isascii() and version.isprintable()) or '"' in version or " " in version or "," in version:
                 raise ValueError(f"{version!r} is not a version")
-            self.headers["If-Match"] = f'"{version}"'
+            if absent:
+                raise ValueError("give either if_version or if_absent")
+            self.headers["if-match"] = f'"{version}"'
         if absent:
-            self.headers["If-None-Match"] = "*"
+            self.headers["if-none-match"] = "*"
         return self
 
+    @property
+    def needs_identity(self) -> bool:
+        return self.method != "GET" and self.kind != "renewal"
 
-@dataclass(frozen=True)
-class Response:
-    headers: httpx.Headers
-    body: bytes
-    json: Json
-    sent: float
-    """On the monotonic clock, and no later than the attempt that was applied."""
+    def end(self) -> None:
+        """Lets the stores forget a write's result, and refuse its late copies."""
+        if identity := self.identity:
+            self.identity = None
+            identity.session.end(identity.number)
+
+    def is_answered_by(self, reply: "Reply") -> bool:
+        """Tells a gateway's answer to a GET from the page of another server."""
+        if self.target.startswith("/v1/kv/"):
+            return "etag" in reply.headers
+        if self.kind == "wait":
+            return reply.status == 204
+        return reply.headers.get("content-type", "").startswith(("application/json", PAGE_TYPE))
+
+    def current_target(self) -> str:
+        since = self.waiting_since
+        return self.target if since is None else f"{self.target}&waitedMs={int((now() - since) * 1000)}"
+
+    def line(self) -> bytes:
+        """What comes before the body in a batch."""
+        line = f"{self.method} {self.target} {len(self.body)}"
+        for name, value in self.headers.items():
+            line += f" {name}:{value}"
+        return (f"{line} session:{self.identity}\n" if self.identity else f"{line}\n").encode()
+
+
+class Reply:
+    """What one attempt got. Without a response, `status` is 0 and `cause` says why."""
+
+    __slots__ = ("body", "cause", "headers", "is_success", "status", "turn")
+
+    def __init__(self, status: int, headers: dict[str, str], body: bytes, turn: int, cause: OSError | None = None):
+        self.status, self.headers, self.body, self.cause = status, headers, body, cause
+        self.is_success = 200 <= status < 300
+        self.turn = turn
+        """That of the pool when it was sent, or -1 if the endpoint is not to blame."""
+
+    @classmethod
+    def lost(cls, cause: OSError, turn: int) -> Self:
+        return cls(0, {}, b"", turn, cause)
+
+    @property
+    def json(self) -> Any:
+        return json.loads(self.body.decode())
 
     @property
     def version(self) -> str:
-        """A proxy that compresses may have added W/ or a suffix."""
-        return re.sub(r'^(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"$', r"\1", self.headers["ETag"])
+        etag = self.headers["etag"]
+        return found[1] if (found := ETAG.fullmatch(etag)) else etag
 
 
-@dataclass
-class AttemptError(Exception):
-    """One attempt has failed."""
+class ResultParser:
+    """Returns the complete results of a batch, with their indexes. Raises ValueError for anything else."""
 
-    error: RheaError
-    is_temporary: bool
-    maybe_applied: bool
-    status: int = 0
-    retry_after: float = 0
+    def __init__(self) -> None:
+        self._buffer = bytearray()
 
-    @classmethod
-    def from_response(cls, endpoint: str, status: int, body: bytes) -> Self:
+    def feed(self, chunk: bytes, turn: int) -> list[tuple[int, Reply]]:
+        buffer, at, results = self._buffer, 0, []
+        buffer += chunk
+        while start := buffer.find(b"\n", at) + 1:
+            index, status, length, *fields = buffer[at : start - 1].decode("ascii").split(" ")
+            if not length.isdecimal():
+                raise ValueError(f"{length!r} is not a length")
+            if (end := start + int(length)) > len(buffer):
+                break
+            headers = dict(each.split(":", 1) for each in fields)
+            results.append((int(index), Reply(int(status), headers, bytes(buffer[start:end]), turn)))
+            at = end
+        del buffer[:at]
+        return results
+
+
+class Failure:
+    """What a failed attempt means."""
+
+    def __init__(self, reply: Reply, url: str) -> None:
+        self.problem: Json = {}
+        self.status = reply.status
+        seconds = reply.headers.get("retry-after", "")
+        self.retry_after = int(seconds) if reply.status == 429 and seconds.isdecimal() else 0
+        if reply.cause is not None:
+            self.error = RheaError("UNAVAILABLE", f"{url}: {reply.cause}")
+            self.error.__cause__ = reply.cause
+            self.is_temporary, self.maybe_applied = not isinstance(reply.cause, ssl.SSLCertVerificationError), True
+            return
         try:
-            problem = json.loads(body)
-            error = ERRORS.get(problem["code"], RheaError)(problem["code"], problem["detail"])
-            status, maybe_applied = problem["status"], problem["maybeApplied"]
+            problem = reply.json
+            self.error = ERRORS.get(problem["code"], RheaError)(problem["code"], problem["detail"])
+            self.status, self.maybe_applied, self.problem = problem["status"], problem["maybeApplied"], problem
         except (ValueError, TypeError, KeyError):  # from a proxy, or another kind of server
-            error = RheaError("UNEXPECTED_RESPONSE", f"{endpoint} answered {status}: {body[:200]!r}")
-            maybe_applied = not 300 <= status < 500
-        if isinstance(error, ConditionFailedError):
-            error.failed_check = problem.get("failedCheck")
-        return cls(error, status in TEMPORARY_STATUSES, maybe_applied, status)
+            self.error = RheaError("UNEXPECTED_RESPONSE", f"{url} answered {reply.status}: {reply.body[:200]!r}")
+            self.maybe_applied = not 300 <= reply.status < 500
+        if isinstance(self.error, ConditionFailedError):
+            self.error.failed_check = self.problem.get("failedCheck")
+        elif self.error.code == "UNKNOWN_PATH":
+            detail = f"{url} is not a gateway of Rhea 0.5.0 or later: upgrade the cluster first ({self.error.detail})"
+            self.error = RheaError("VERSION_UNSUPPORTED", detail)
+        self.is_temporary = self.status in TEMPORARY_STATUSES
 
-    @classmethod
-    def from_connection(cls, endpoint: str, cause: Exception, maybe_sent: bool) -> Self:
-        root: BaseException | None = cause
-        while root is not None and not isinstance(root, ssl.SSLCertVerificationError):
-            root = root.__cause__ or root.__context__
-        error = RheaError("UNAVAILABLE", f"{endpoint}: {str(cause) or type(cause).__name__}")
-        error.__cause__ = cause
-        return cls(error, root is None, maybe_sent)
-
-
-def uuid7() -> str:
-    """RFC 9562, section 5.7."""
-    raw = bytearray((time.time_ns() // 1_000_000).to_bytes(6) + os.urandom(10))
-    raw[6], raw[8] = raw[6] & 0x0F | 0x70, raw[8] & 0x3F | 0x80
-    return str(uuid.UUID(bytes=bytes(raw)))
+    @property
+    def is_result(self) -> bool:
+        """Whether it is the recorded result of a write. Any other refusal says nothing about an earlier attempt."""
+        return self.error.code in ("CONDITION_FAILED", "NOT_FOUND", "LOCK_HELD", "LOCK_LOST")

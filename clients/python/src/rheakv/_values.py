@@ -31,13 +31,18 @@ def to_ms(seconds: float | None) -> int | None:
     return None if seconds is None else math.ceil(seconds * 1000)
 
 
+def to_range(prefix: Data, start: Data, end: Data) -> dict[str, Any]:
+    bounds = {"prefix": to_bytes(prefix), "start": to_bytes(start), "end": to_bytes(end)}
+    return {name: data for name, data in bounds.items() if data} or {"prefix": b""}
+
+
 def from_field(name: str, wire: Json) -> bytes | None:
     if name in wire:
         return to_bytes(wire[name])
     return base64.b64decode(wire[f"{name}Base64"]) if f"{name}Base64" in wire else None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class Entry:
     """A key with its value. In `key`, bytes that are not UTF-8 are surrogate escapes, as in a file name."""
 
@@ -47,6 +52,10 @@ class Entry:
     """Identifies one write of the key. Versions can only be compared for equality."""
     ttl: float | None = None
     """The seconds until the key expires, if it does. Only `get` and lists report it."""
+
+    def __init__(self, key: str, value: bytes, version: str, ttl: float | None = None) -> None:
+        fields = self.__dict__  # twice as fast as what a frozen dataclass generates, which a long list notices
+        fields["key"], fields["value"], fields["version"], fields["ttl"] = key, value, version, ttl
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,62 @@
+"""Credentials from files that may be replaced at any time."""
+
+import copy
+import os
+import ssl
+from pathlib import Path
+
+POD_CREDENTIALS = "/var/run/rhea"
+
+Stamp = tuple[int, int, int] | None
+
+
+class Credentials:
+    """A file is read again only if its metadata has changed."""
+
+    def __init__(self, directory: str | os.PathLike[str] | None) -> None:
+        self._directory = Path(POD_CREDENTIALS if directory is None else directory).absolute()
+        self._paths = [str(self._directory / name) for name in ("token", "ca.crt", "tls.crt", "tls.key")]
+        if directory is not None and not any(map(_stamp, self._paths[:3])):
+            raise ValueError(f"the directory {directory} has no ca.crt, token or tls.crt")
+        self._token: tuple[Stamp, str] = (None, "")
+        self._context: tuple[list[Stamp], ssl.SSLContext] | None = None
+
+    def copy(self) -> "Credentials":
+        """For a forked child, in which a context may be locked, or of a class that gevent has since replaced."""
+        fresh = copy.copy(self)
+        fresh._context = None
+        return fresh
+
+    def token(self) -> str:
+        if (stamp := _stamp(self._paths[0])) != self._token[0]:
+            token = Path(self._paths[0]).read_text("latin1").strip() if stamp else ""
+            if not (token.isascii() and token.isprintable()):
+                raise OSError(f"{self._paths[0]} must hold one line of ASCII")
+            self._token = stamp, token
+        return self._token[1]
+
+    def context(self) -> ssl.SSLContext:
+        """Returns the same object until a certificate changes."""
+        _, ca, certificate, key = self._paths
+        stamps = [_stamp(ca), _stamp(certificate), _stamp(key)]
+        if self._context is None or self._context[0] != stamps:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            try:
+                if stamps[0]:
+                    context.load_verify_locations(ca)
+                else:
+                    context.load_default_certs()
+                if stamps[1]:
+                    context.load_cert_chain(certificate, key)
+            except OSError as error:
+                raise OSError(f"cannot use the certificates in {self._directory}: {error}") from error
+            self._context = stamps, context
+        return self._context[1]
+
+
+def _stamp(path: str) -> Stamp:
+    try:
+        found = os.stat(path)
+    except FileNotFoundError:
+        return None
+    return found.st_ino, found.st_size, found.st_mtime_ns

@@ -140,8 +140,7 @@ func (q *queue) schedule() {
 }
 
 func (q *queue) send() {
-	// Callers that the last results have woken are about to call again.
-	runtime.Gosched()
+	q.yieldToCallers()
 	ctx, cancel := context.WithCancel(q.client.lifetime)
 	defer cancel()
 	b := &batch{turn: q.client.failures.Load(), cancel: cancel, done: make(chan struct{})}
@@ -160,6 +159,16 @@ func (q *queue) send() {
 	defer q.mutex.Unlock()
 	q.inFlight--
 	q.schedule()
+}
+
+// yieldToCallers lets those that the last results have woken call again, so that they share the batch. It never sleeps.
+func (q *queue) yieldToCallers() {
+	for before, now := -1, 0; before < now && now < batchCalls; {
+		runtime.Gosched()
+		q.mutex.Lock()
+		before, now = max(now, 1), len(q.waiting)
+		q.mutex.Unlock()
+	}
 }
 
 // take moves waiting calls to the batch, and returns the session fields of its writes. It gives them their

@@ -115,7 +115,7 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string) error {
 // fields is a JSON object, in which a []byte becomes base64.
 type fields map[string]any
 
-func (c *Client) post(ctx context.Context, path string, body fields, result any) (err error) {
+func (c *Client) post(ctx context.Context, path string, body, result any) (err error) {
 	r := newRequest("POST", path)
 	r.result = result
 	if r.body, err = json.Marshal(body); err == nil {

@@ -75,14 +75,20 @@ func (c *Client) Commit(ctx context.Context, txn Txn) (TxnResult, error) {
 			return TxnResult{}, invalid("the put of key %q has both KeepTTL and NoTTL", put.Key)
 		}
 	}
-	keyOnly := func(key string) fields { return fields{"keyBase64": []byte(key)} }
-	body := fields{
-		"checks":  convert(txn.Checks, func(check Check) fields { return check.fields }),
-		"gets":    convert(txn.Gets, keyOnly),
-		"deletes": convert(txn.Deletes, keyOnly),
-		"puts":    convert(txn.Puts, Put.fields),
+	body := struct {
+		Checks  []fields  `json:"checks,omitempty"`
+		Gets    []wireKey `json:"gets,omitempty"`
+		Deletes []wireKey `json:"deletes,omitempty"`
+		Puts    []wirePut `json:"puts,omitempty"`
+	}{
+		convert(txn.Checks, func(check Check) fields { return check.fields }),
+		convert(txn.Gets, wireKeyOf), convert(txn.Deletes, wireKeyOf), convert(txn.Puts, Put.wire),
 	}
-	var result struct{ Gets, Puts []wireEntry }
+	type written struct{ Version Version }
+	var result struct {
+		Gets []wireEntry
+		Puts []written
+	}
 	if err := c.post(ctx, "txn", body, &result); err != nil {
 		return TxnResult{}, err
 	}
@@ -93,16 +99,33 @@ func (c *Client) Commit(ctx context.Context, txn Txn) (TxnResult, error) {
 		entry := w.entry()
 		return &entry
 	}
-	return TxnResult{convert(result.Gets, found), convert(result.Puts, func(w wireEntry) Version { return w.Version })}, nil
+	return TxnResult{convert(result.Gets, found), convert(result.Puts, func(w written) Version { return w.Version })}, nil
 }
 
-func (p Put) fields() fields {
-	result := fields{"keyBase64": []byte(p.Key), "valueBase64": append([]byte{}, p.Value...)}
+type wireKey struct {
+	Key []byte `json:"keyBase64"`
+}
+
+func wireKeyOf(key string) wireKey { return wireKey{[]byte(key)} }
+
+type wirePut struct {
+	wireKey
+	Value   []byte `json:"valueBase64"`
+	TTLMs   *int64 `json:"ttlMs,omitempty"`
+	KeepTTL *bool  `json:"keepTtl,omitempty"`
+}
+
+func (p Put) wire() wirePut {
+	result := wirePut{wireKey: wireKeyOf(p.Key), Value: p.Value}
+	if p.Value == nil {
+		result.Value = []byte{} // not null
+	}
 	if p.TTL != 0 {
-		result["ttlMs"] = milliseconds(p.TTL)
+		ttlMs := milliseconds(p.TTL)
+		result.TTLMs = &ttlMs
 	}
 	if p.KeepTTL || p.NoTTL {
-		result["keepTtl"] = p.KeepTTL
+		result.KeepTTL = &p.KeepTTL
 	}
 	return result
 }

@@ -31,13 +31,17 @@ function isIteration([item, index, collection]: readonly unknown[]): boolean {
 function signature(parameters: ParameterChecks, fail: (error: RheaError) => unknown): Signature {
   const names = Object.keys(parameters);
   const takesOneItem = names.length === 1 || names[1] === "options";
-  return (name, call) => {
-    const checks = Object.entries(parameters).map(([parameter, check], at) => ({
+  const checksOf = (name: string) =>
+    Object.entries(parameters).map(([parameter, check], at) => ({
       at,
       check,
       isOptions: parameter === "options",
       path: `${name}: ${parameter}`,
     }));
+  // Each transaction wraps its calls anew.
+  const known: Record<string, ReturnType<typeof checksOf>> = {};
+  return (name, call) => {
+    const checks = (known[name] ??= checksOf(name));
     return (...args) => {
       try {
         if (takesOneItem && args.length === 3 && isIteration(args)) args.length = 1;
@@ -81,6 +85,7 @@ export const generatorCall = (parameters: ParameterChecks): Signature =>
  * reuse their buffers as soon as a write returns.
  */
 export function withChecks<T extends object>(calls: T, signatures: NoInfer<Signatures<T>>): T {
-  const rows = Object.entries(signatures) as [keyof T & string, Signature][];
-  return { ...calls, ...Object.fromEntries(rows.map(([name, wrap]) => [name, wrap(name, calls[name] as Call)])) };
+  const checked = { ...calls } as Record<string, Call>;
+  for (const [name, wrap] of Object.entries<Signature>(signatures)) checked[name] = wrap(name, checked[name] as Call);
+  return checked as T;
 }

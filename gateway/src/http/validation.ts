@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
 import { RheaError } from "@rhea/common";
 import { Type, type TSchema } from "@sinclair/typebox";
-import { Ajv, type ErrorObject } from "ajv";
+import { Ajv, type ErrorObject, type ValidateFunction } from "ajv";
 import { Problem, invalid } from "./problem.js";
 import type { Route } from "./route.js";
 import { parametersOf } from "./url.js";
@@ -13,6 +13,7 @@ const BINDING_HEADERS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Co
 /** Parsing takes a hundred bytes of memory for each `{},`. No valid body comes near this. */
 const MAX_JSON_TOKENS = 50_000;
 
+const UTF8 = new TextDecoder();
 const ajv = new Ajv({ verbose: true, strict: false, meta: false, validateSchema: false, validateFormats: false });
 
 function unknownName(what: string, name: string, known: object): string {
@@ -40,8 +41,9 @@ function describe({ keyword, params, message = "is invalid", schema, parentSchem
 
 /** Compiles at the first use, to start sooner. `subject` names the value at a JSON pointer. */
 function validator(schema: TSchema, subject: (pointer: string) => string): (value: unknown) => void {
+  let validate: ValidateFunction | undefined;
   return (value) => {
-    const validate = ajv.compile(schema); // cached
+    validate ??= ajv.compile(schema);
     const error = validate(value) ? undefined : validate.errors?.at(-1);
     if (error === undefined) return;
     throw invalid(`${subject(error.instancePath)} ${describe(error)}`);
@@ -91,14 +93,22 @@ export function headerChecker({
   };
 }
 
+/** The index of the quote that closes the string at `start`, or the text's length. */
+function endOfString(text: string, start: number): number {
+  for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {
+    let before = end - 1;
+    while (text[before] === "\\") before--;
+    if ((end - before) % 2 === 1) return end;
+  }
+  return text.length;
+}
+
 /** Counts the fields of all objects in a JSON text. Throws if the text has too many values to be parsed. */
 function countFields(text: string): number {
-  let [tokens, fields, isInString] = [0, 0, false];
+  let [tokens, fields] = [0, 0];
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
-    if (character === "\\") at++;
-    else if (character === '"') isInString = !isInString;
-    else if (isInString) continue;
+    if (character === '"') at = endOfString(text, at);
     else if (character === ":") fields++;
     else if ((character === "," || character === "[" || character === "{") && ++tokens > MAX_JSON_TOKENS)
       throw new Problem("BATCH_TOO_LARGE", `the body has more than ${MAX_JSON_TOKENS} JSON values`);
@@ -135,7 +145,7 @@ export function bodyParser({ body: schema }: Route): (bytes: Buffer) => unknown 
   );
   return (bytes) => {
     if (!isUtf8(bytes)) throw invalid("the body is not UTF-8: send other bytes in keyBase64 and valueBase64");
-    const text = new TextDecoder().decode(bytes);
+    const text = UTF8.decode(bytes);
     const fields = countFields(text);
     const body = parseJson(text);
     validate(body);

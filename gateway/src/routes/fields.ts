@@ -75,10 +75,13 @@ export function bytesFromJson<Name extends string>(
 
 /** Refuses the strings of an object that Buffer would silently repair. */
 export function requireExactBytes(object: Readonly<Record<string, unknown>>, path: string): void {
-  for (const [name, value] of Object.entries(object)) {
+  for (const name of Object.keys(object)) {
+    const value = object[name];
     if (typeof value !== "string") continue;
-    if (name.endsWith("Base64") && Buffer.from(value, "base64").toString("base64") !== value)
-      throw invalid(`${path}.${name} is not standard base64 with padding and without line breaks`);
-    if (/\p{Surrogate}/u.test(value)) throw invalid(`${path}.${name} has a lone surrogate, which UTF-8 cannot encode`);
+    if (name.endsWith("Base64")) {
+      if (Buffer.from(value, "base64").toString("base64") !== value)
+        throw invalid(`${path}.${name} is not standard base64 with padding and without line breaks`);
+    } else if (/\p{Surrogate}/u.test(value))
+      throw invalid(`${path}.${name} has a lone surrogate, which UTF-8 cannot encode`);
   }
 }

@@ -35,6 +35,8 @@ export const versionOf = (tag: string): string =>
 function parseTags(value: string | undefined, name: keyof typeof PRECONDITION_HEADERS): Tags {
   if (value === undefined || value === "*") return value;
   if (value === '"*"') return "*";
+  // The usual case.
+  if (/^"v[\da-z]+-[\da-z]+"$/.test(value)) return [value.slice(1, -1)];
   if (!TAGS.test(value)) throw invalid(`${name} must be * or a list of ETags, such as "v1-2a"`);
   return [...value.matchAll(new RegExp(TAG, "g"))].map(([tag]) => versionOf(tag));
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -209,7 +210,7 @@ func (q *queue) exchange(ctx context.Context, b *batch, body []byte) *Error {
 		return failure
 	}
 	defer opened.Body.Close()
-	if opened.Header.Get("Content-Type") != batchType {
+	if !strings.HasPrefix(opened.Header.Get("Content-Type"), batchType) {
 		start, _ := io.ReadAll(io.LimitReader(opened.Body, 200))
 		failure = unexpected(opened, bytes.TrimSpace(start))
 		failure.MaybeApplied = true

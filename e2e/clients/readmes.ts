@@ -1,9 +1,11 @@
 /** Runs the program in each client's README, whose `text` block is its output, and the test fixture after it. */
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { basename, delimiter, join } from "node:path";
 import { PYTHON, go, output } from "../harness/clients.js";
 import { blocksOf, inClone } from "../harness/page.js";
+
+const GIT_MODULE = "rhea.invalid/rhea.git/clients/go";
 
 /** A PATH on which `rhea` is that of this clone, for the READMEs' fixtures. */
 export function pathWithRhea(folder: string): string {
@@ -23,12 +25,12 @@ export async function runGoReadme(folder: string, url: string): Promise<void> {
   const [repository, app] = [join(folder, "rhea"), join(folder, "app")];
   cpSync(inClone("clients/go"), join(repository, "clients/go"), { recursive: true });
   const author = ["-c", "user.name=test", "-c", "user.email=test@rhea.invalid", "-c", "commit.gpgSign=false"];
-  for (const args of [
-    ["init", "-b", "main"],
-    ["add", "."],
-    [...author, "commit", "-m", "test"],
-  ])
-    await output(["git", ...args], repository);
+  const commitAll = async () => {
+    await output(["git", "add", "."], repository);
+    await output(["git", ...author, "commit", "-m", "test"], repository);
+  };
+  await output(["git", "init", "-b", "main"], repository);
+  await commitAll();
   // Go takes no file URL, so Git maps a reserved name to the folder.
   const env = {
     GOPROXY: "direct",
@@ -41,7 +43,7 @@ export async function runGoReadme(folder: string, url: string): Promise<void> {
   };
   mkdirSync(app);
   await go(["mod", "init", "app"], app, env);
-  await go(["mod", "edit", "-replace", "rhea/clients/go=rhea.invalid/rhea.git/clients/go@main"], app, env);
+  await go(["mod", "edit", "-replace", `rhea/clients/go=${GIT_MODULE}@main`], app, env);
   await runExample("go", url, async (code) => {
     writeFileSync(join(app, "main.go"), code);
     await go(["mod", "tidy"], app, env);
@@ -49,8 +51,31 @@ export async function runGoReadme(folder: string, url: string): Promise<void> {
   });
   const [fixture, ...others] = blocksOf("clients/go/README.md").slice(2);
   assert.deepEqual(others, []);
-  writeFileSync(join(app, "main_test.go"), fixture!.code);
+  writeFileSync(join(app, "main_test.go"), fixture?.code ?? "");
   assert.match(await go(["test", "-v", "."], app, { ...env, PATH: pathWithRhea(folder) }), /PASS: TestPut/);
+
+  await go(["-C", "clients/go", "mod", "edit", "-module", GIT_MODULE], repository, env);
+  await commitAll();
+  await runThroughLibrary(folder, env);
+}
+
+/** Runs a program that knows only a library, which wraps the client. */
+async function runThroughLibrary(folder: string, env: Record<string, string>): Promise<void> {
+  const [library, user] = [join(folder, "library"), join(folder, "user")];
+  const sources = {
+    [library]: `package library\nimport rhea "${GIT_MODULE}"\nvar Flags = rhea.Prefix("flags/")`,
+    [user]: `package main\nimport ("fmt"; "library")\nfunc main() { fmt.Print(library.Flags.Prefix) }`,
+  };
+  for (const [module, source] of Object.entries(sources)) {
+    mkdirSync(module);
+    writeFileSync(join(module, "source.go"), source);
+    await go(["mod", "init", basename(module)], module, env);
+    await (module === user
+      ? go(["mod", "edit", "-replace", `library=${library}`], user, env)
+      : go(["get", `${GIT_MODULE}@main`], library, env));
+    await go(["mod", "tidy"], module, env);
+  }
+  assert.equal(await go(["run", "."], user, env), "flags/");
 }
 
 export async function runPythonReadme(folder: string, env: NodeJS.ProcessEnv, url: string): Promise<void> {

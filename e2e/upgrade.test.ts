@@ -5,7 +5,6 @@
  * names another commit of that level.
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,6 +17,7 @@ import { openLevelKv } from "@rhea/store/env-node";
 import { setBoundary } from "./harness/boundaries.js";
 import { ready, type Member } from "./harness/members.js";
 import { inClone } from "./harness/page.js";
+import { previousRelease } from "./harness/previous-release.js";
 import { pageOf } from "./harness/probes.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { startCounters } from "./consistency/counters.js";
@@ -25,8 +25,6 @@ import { MIXED_BOUNDARIES, startMixedClients } from "./consistency/mixed-clients
 import { untilHealthy } from "./smoke/fixture.js";
 
 const INVOCATION = { name: "refresh", key: "z/8" };
-/** The last release of the feature level before. */
-const PREVIOUS_RELEASE = "446c4251";
 const COUNTERS = 30;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
@@ -40,13 +38,6 @@ const REPLICATED = [
   ["s", "t"],
   ["Ls", "Lt"],
 ] as const;
-
-/** Undefined where the history does not reach back so far. */
-function previousRelease(): string | undefined {
-  return spawnSync("git", ["-C", inClone("."), "cat-file", "-e", PREVIOUS_RELEASE]).status === 0
-    ? PREVIOUS_RELEASE
-    : undefined;
-}
 
 /** The last region is to be merged into the one before it. */
 async function mergeLast(admin: Admin) {

@@ -30,16 +30,17 @@ export class HandCluster {
   readonly #folder: string;
   readonly #name: string;
   readonly #pds: readonly string[];
-  readonly #stores = ["store-0", "store-1", "store-2"];
+  readonly #stores: readonly string[];
   readonly #running = new Map<string, Running>();
   readonly #values = new Map<string, string>();
   #addresses: Addresses = {};
   #client: RheaClient | undefined;
 
-  constructor(folder: string, name: string, pdCount: number) {
+  constructor(folder: string, name: string, pdCount: number, storeCount = 3) {
     this.#folder = folder;
     this.#name = name;
     this.#pds = Array.from({ length: pdCount }, (_, i) => `pd-${i}`);
+    this.#stores = Array.from({ length: storeCount }, (_, i) => `store-${i}`);
   }
 
   get members(): readonly string[] {

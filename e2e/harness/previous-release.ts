@@ -1,0 +1,13 @@
+/** The release from which this one upgrades. */
+import { spawnSync } from "node:child_process";
+import { inClone } from "./page.js";
+
+/** The last release of the feature level before. */
+const PREVIOUS_RELEASE = "446c4251";
+
+/** Its commit; undefined where the history does not reach back so far. */
+export function previousRelease(): string | undefined {
+  return spawnSync("git", ["-C", inClone("."), "cat-file", "-e", PREVIOUS_RELEASE]).status === 0
+    ? PREVIOUS_RELEASE
+    : undefined;
+}

@@ -47,6 +47,7 @@ type Client struct {
 	calls       queue
 	renewals    queue // so that no backlog of calls costs a lease
 	lockWaiters lockWaiters
+	feeds       feeds
 }
 
 // New checks the configuration. It does not connect.

@@ -62,7 +62,12 @@ func follow[Data any](ctx context.Context, c *Client, r *request, visit func(eve
 	return followReporting(ctx, c, r, c.newOutage(), visit)
 }
 
-func followReporting[Data any](ctx context.Context, c *Client, r *request, o *outage, visit func(event, Data) bool) error {
+type outageReporter interface {
+	interrupt(cause error, isLong bool)
+	end(isConnected bool)
+}
+
+func followReporting[Data any](ctx context.Context, c *Client, r *request, o outageReporter, visit func(event, Data) bool) error {
 	o.interrupt(nil, false)
 	defer o.end(false)
 	ctx, stop := c.untilClosed(ctx)

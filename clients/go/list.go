@@ -1,6 +1,7 @@
 package rhea
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"iter"
@@ -70,12 +71,12 @@ type wireEntry struct {
 	Absent, IsPreviousOmitted              bool
 }
 
-// either returns nil only if both forms are missing.
+// either returns a copy, which is nil only if both forms are missing.
 func either(text *string, binary []byte) []byte {
 	if text != nil {
 		return []byte(*text)
 	}
-	return binary
+	return bytes.Clone(binary)
 }
 
 func (w wireEntry) entry() Entry {

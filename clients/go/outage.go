@@ -1,6 +1,7 @@
 package rhea
 
 import (
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,14 @@ func (o *outage) report() {
 	} else {
 		o.logger.Warn("rhea: a watch is stale, and keeps reconnecting", "error", cause)
 	}
+}
+
+// lastFailure is nil while there is a stream.
+func (o *outage) lastFailure() (failure *Error) {
+	o.mutex.Lock()
+	defer o.mutex.Unlock()
+	errors.As(o.cause, &failure)
+	return failure
 }
 
 // end says that a stream has begun, or else that none is wanted any more.

@@ -53,7 +53,7 @@ func OnRecovered(callback func()) WatchOption {
 }
 
 // Watch is a position in the changes of a range. It has a connection only during a loop over [Watch.Changes], so it
-// needs no closing.
+// needs no closing. Equal watches of a client come to share one connection, and a slow loop delays no other.
 type Watch struct {
 	client   *Client
 	request  *request
@@ -115,7 +115,6 @@ func listForWatch(keys Range, options []WatchOption) *request {
 func (c *Client) watchAfter(last page, keys Range, options []WatchOption) *Watch {
 	w := c.newWatch(keys, options)
 	w.position.Store(last.Position)
-	w.request.header.Set("Last-Event-ID", last.Position)
 	return w
 }
 
@@ -131,12 +130,37 @@ func (w *Watch) Stale() bool { return w.outage.stale.Load() }
 // Only one loop may run at a time. A later loop goes on where the earlier one stopped.
 func (w *Watch) Changes(ctx context.Context) iter.Seq2[[]Change, error] {
 	return func(yield func([]Change, error) bool) {
-		err := followReporting(ctx, w.client, w.request, w.outage, func(next event, data struct{ Changes []wireEntry }) bool {
+		ctx, stop := w.client.untilClosed(ctx)
+		defer stop()
+		defer w.outage.end(false)
+		for ctx.Err() == nil {
+			if w.yieldFromFeed(ctx, yield) {
+				return
+			}
+		}
+		yield(nil, interrupted(ctx, w.outage.lastFailure()))
+	}
+}
+
+// yieldFromFeed returns false if ctx has ended, or if the loop has fallen behind a feed that it shared.
+func (w *Watch) yieldFromFeed(ctx context.Context, yield func([]Change, error) bool) (isDone bool) {
+	s := w.client.subscribe(ctx, w.request, w.Position())
+	defer w.client.feeds.unsubscribe(s)
+	for {
+		next, ok := w.client.feeds.next(ctx, s)
+		switch {
+		case !ok:
+			return false
+		case next.err != nil:
+			yield(nil, next.err)
+			return true
+		case next.report != nil:
+			next.report(w.outage)
+		default:
 			w.position.Store(next.id)
-			return len(data.Changes) == 0 || yield(convert(data.Changes, wireEntry.change), nil)
-		})
-		if err != nil {
-			yield(nil, err)
+			if len(next.changes) > 0 && !yield(convert(next.changes, wireEntry.change), nil) {
+				return true
+			}
 		}
 	}
 }

@@ -174,7 +174,10 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
 
   it("passes the clients' own tests", async () => {
     const seed = { SEED: process.env["SEED"] ?? process.env["DEFAULT_SEED"] ?? "1" };
-    assert.match(await go(["test", "-vet=off", "-count=1", "."], inClone("clients/go"), seed), /^ok/);
+    assert.match(
+      await go(["test", "-vet=off", "-count=1", "."], inClone("clients/go"), { ...seed, RHEA_URL: gateways[0]!.url }),
+      /^ok/,
+    );
     const tests = [PYTHON, "-B", "-m", "unittest", "discover", inClone("clients/python/tests")];
     await output(tests, folder(), { ...env, ...seed, RHEA_URL: gateways[0]!.url });
   });

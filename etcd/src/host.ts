@@ -95,6 +95,8 @@ export interface Group {
   transferTo(storeId: number): Promise<void>;
   /** While this replica loads its index, it avoids leadership. */
   setLoading(isLoading: boolean): void;
+  /** While watchers here get events, the leader sends this replica its entries and commits without delay. */
+  setWatched(isWatched: boolean): void;
   /** For the schedulers of PD. */
   noteRead(bytes: number): void;
   /** Has this store free the disk space of the keyspace's deleted rows, in the background. */

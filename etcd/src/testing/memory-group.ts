@@ -53,6 +53,7 @@ export class MemoryPeer implements Group, Rows {
   featureLevel: number = FEATURE_LEVEL;
   isLearner = false;
   readBytes = 0;
+  isWatched = false;
   readonly saidLoading: boolean[] = [];
   /** While set, it applies nothing. Call {@link MemoryPeer.goOn} afterwards. */
   isStalled = false;
@@ -114,6 +115,10 @@ export class MemoryPeer implements Group, Rows {
 
   async transferTo(storeId: number): Promise<void> {
     this.#log.elect(storeId);
+  }
+
+  setWatched(isWatched: boolean): void {
+    this.isWatched = isWatched;
   }
 
   setLoading(isLoading: boolean): void {

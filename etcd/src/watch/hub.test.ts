@@ -42,6 +42,19 @@ async function crowdOf(rig: Rig, length: number, rangeEndOf?: (at: number) => st
 describe("watchers", function () {
   this.timeout(120_000);
 
+  it("ask for prompt commits while they get events", async () => {
+    const rig = await Rig.start();
+    const isWatchedAfter = async (key: string, puts: number): Promise<boolean> => {
+      for (let count = 0; count < puts; count++) await rig.at(1).must("Put", { key });
+      await rig.time.advance(10);
+      return rig.peer(1).isWatched;
+    };
+    const [call] = await crowdOf(rig, 1);
+    const seen = [await isWatchedAfter("other", 15), await isWatchedAfter("other", 1), await isWatchedAfter("k", 20)];
+    call!.send({ cancelRequest: { watchId: 0n } });
+    assert.deepEqual([...seen, await isWatchedAfter("k", 0)], [true, false, true, false]);
+  });
+
   for (const [what, rangeEndOf] of [
     ["the same keys", () => "l"],
     ["a range each", (at: number) => `l${at}`],

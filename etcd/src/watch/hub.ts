@@ -64,6 +64,8 @@ const WAITING_CHANGES = 32_768;
 const WAITING_KEYS_HEAP_RATIO = 1 / 32;
 /** Extra consecutive catch-up batches for a watcher that lacks only the changes applied during its last batch. */
 const EXTRA_BATCHES = 4;
+/** After this many entries without an event, watchers are not worth the messages that speed up their replica. */
+const UNWATCHED_ENTRIES = 16;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
 /**
  * V8 hashes a string of over 16,383 characters by its length alone, and in many versions a number by its value. A
@@ -80,7 +82,7 @@ interface Dependencies {
   readonly state: KeyspaceState;
   readonly tenant: Tenant;
   readonly backlog: Backlog;
-  readonly group: Pick<Group, "noteRead">;
+  readonly group: Pick<Group, "noteRead" | "setWatched">;
   readonly onError: (error: unknown) => void;
 }
 
@@ -114,6 +116,7 @@ export class WatchHub {
   readonly #lagging = new Set<Listener>();
   #queue: DispatchQueue | undefined;
   #isCatchingUp = false;
+  #entriesWithoutEvent = 0;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -140,6 +143,12 @@ export class WatchHub {
     this.#deps.tenant.budgets.watchers.reserve(weightOf(span));
     this.#queue ??= new DispatchQueue(this.#deps.state.revision);
     this.#markUnsynced(watcher);
+    this.#noteWatched();
+  }
+
+  #noteWatched(): void {
+    this.#entriesWithoutEvent = 0;
+    this.#deps.group.setWatched(true);
   }
 
   remove(watcher: Watcher): void {
@@ -153,7 +162,9 @@ export class WatchHub {
     listener.unsynced.delete(watcher);
     if (listener.unsynced.size === 0) this.#lagging.delete(listener);
     this.#deps.tenant.budgets.watchers.release(weightOf(span));
-    if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#queue = undefined;
+    if (this.#ofKeys.size + this.#ofRanges.size > 0) return;
+    this.#queue = undefined;
+    this.#deps.group.setWatched(false);
   }
 
   /** Its stream has ended. */
@@ -178,6 +189,7 @@ export class WatchHub {
     const { host, state, tenant, onError } = this.#deps;
     const queue = this.#queue;
     if (queue === undefined || changes.length === 0) return;
+    if (++this.#entriesWithoutEvent === UNWATCHED_ENTRIES) this.#deps.group.setWatched(false);
     for (const { key } of changes) queue.keyBytes += key.length;
     if (queue.changeCount > WAITING_CHANGES || queue.keyBytes > WAITING_KEYS_HEAP_RATIO * host.heapLimitBytes)
       queue.entries = [];
@@ -267,6 +279,7 @@ export class WatchHub {
 
   *#toGroup({ watchers }: WatcherGroup, changes: readonly Change[]): Work<void> {
     const [first, last] = [changes[0]?.version.revision ?? 0, changes.at(-1)?.version.revision ?? 0];
+    if (watchers.size > 0) this.#noteWatched();
     const byFilter: (readonly Page[] | undefined)[] = [];
     for (const watcher of watchers) {
       yield;

@@ -7,7 +7,6 @@
  * paused until then.
  */
 import type { Logger, RpcServer } from "@rhea/common";
-import { isCommitAnnouncement } from "../core/message.js";
 import type { Message } from "../core/types.js";
 import type { StaleDiskCheck } from "../stale-disk/stale-disk-check.js";
 import type { Handshaker } from "../transport/handshake.js";
@@ -92,7 +91,7 @@ export class HostTransport {
       group.onUnreachable(message.to);
       return;
     }
-    const mayWait = isCommitAnnouncement(message) || group.spareFollower.onSend(message, loop.nowMs);
+    const mayWait = group.spareFollower.onSend(message, loop.nowMs);
     const outbox = mayWait ? links.delayedOutboxOf(storeId) : links.outboxOf(storeId);
     if (!cycle.isCollecting) loop.schedule();
     const description = isInitialMessage(message, group.activity) ? this.#describe(groupId) : undefined;
@@ -102,7 +101,8 @@ export class HostTransport {
       offersQuiesce: message.type === "heartbeat" && quiescer.offers(group, message),
       quiescedAt: message.type === "heartbeatResp" ? quiescer.agree(group, message) : 0,
     };
-    if (!enqueueMessage(outbox, sender, message, description)) group.onUnreachable(message.to);
+    if (!enqueueMessage(outbox, sender, group.spareFollower.marked(message), description))
+      group.onUnreachable(message.to);
   }
 
   sendSnapshot(group: Group, message: Message): void {

@@ -252,6 +252,11 @@ export interface RaftNode {
    */
   announceCommit(index: number): void;
   /**
+   * Says whether clients wait for this peer to apply entries. From its next response on, its leader then delays neither
+   * appends nor {@link RaftNode.announceCommit} for it, which costs up to two more batches for each round.
+   */
+  setWatched(isWatched: boolean): void;
+  /**
    * Says that the state machine cannot serve for a while, as when it builds an index. Meanwhile this peer votes and
    * stores entries, but is handed no leadership, and gives away one that it wins as soon as another voter can serve.
    */

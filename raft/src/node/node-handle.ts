@@ -96,6 +96,10 @@ export class NodeHandle implements RaftNode {
     this.group.core.announceCommit(index);
   }
 
+  setWatched(isWatched: boolean): void {
+    this.group.spareFollower.isWatched = isWatched;
+  }
+
   setLoading(isLoading: boolean): void {
     if (!this.group.isStopping) this.group.host.conditions.setLoading(this.groupId, isLoading);
   }

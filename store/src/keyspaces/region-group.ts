@@ -123,6 +123,10 @@ export class RegionGroup implements Group, Rows {
     await this.#region.requireNode().transferLeadershipTo(peerId);
   }
 
+  setWatched(isWatched: boolean): void {
+    this.#region.node?.setWatched(isWatched);
+  }
+
   setLoading(isLoading: boolean): void {
     // Stay marked as loading during a snapshot install, even if the replica that it replaces finishes its own load.
     this.#region.node?.setLoading(isLoading || this.#region.unfinished === "snapshot");

@@ -279,6 +279,7 @@ export class FakeRaft implements RaftConstructors {
         this.#run(group);
       },
       announceCommit: () => undefined,
+      setWatched: () => undefined,
       setLoading: () => undefined,
       readIndex: () => new Promise((resolve) => this.#scheduler.nextTurn(resolve)),
     });

@@ -52,6 +52,26 @@ describe("raft host: batches per operation", () => {
     equal(await batches(), 4 + 2);
   });
 
+  it("a watched follower gets its appends and announcements at once, until it is no longer watched", async () => {
+    const lagsMs = async (): Promise<number[]> => {
+      const lags: number[] = [];
+      while (lags.length < 8) {
+        const text = `at ${cluster.time.nowMs}`;
+        leader.node().apply({ data: Buffer.from(text), lazyCommit: true });
+        await cluster.time.until("committed", () => leader.hasApplied(text));
+        const sinceMs = cluster.time.nowMs;
+        announce();
+        await cluster.time.until("applied", () => follower.hasApplied(text));
+        lags.push(cluster.time.nowMs - sinceMs);
+      }
+      return [...new Set(lags.slice(1))];
+    };
+    follower.node().setWatched(true);
+    deepEqual(await lagsMs(), [1]);
+    follower.node().setWatched(false);
+    deepEqual(await lagsMs(), [4 + 1]);
+  });
+
   it("an announcement shares the next batch of another group", async () => {
     await write();
     announce();

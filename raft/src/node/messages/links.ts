@@ -17,8 +17,8 @@ const NO_GROUPS = new Uint8Array(0);
  */
 const QUEUED_WINDOWS = 8;
 /**
- * The longest that a delayed message waits to share a batch. It adds to the latency of watches on followers of an
- * otherwise idle store, and to a round that needs its spare follower.
+ * The longest that a delayed message waits to share a batch. It adds to the latency of a round that needs its spare
+ * follower.
  */
 const BATCH_DELAY_MS = 4;
 

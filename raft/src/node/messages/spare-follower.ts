@@ -5,9 +5,13 @@
  *
  * This decides only when a message leaves, so safety does not depend on it. Nothing waits longer than a batch delay. If
  * the chosen follower stalls, the spare therefore completes that round, and takes its place.
+ *
+ * A follower that serves watches says so in its responses to appends. It is never the spare for appends, and is told at
+ * once when all of them are committed.
  */
 import { decodeReadSequence } from "../../core/index.js";
-import { NO_PEER, type ConfState, type Message } from "../../core/types.js";
+import { isCommitAnnouncement } from "../../core/message.js";
+import { NO_PEER, type ConfState, type Message, type PeerId } from "../../core/types.js";
 import { payloadBytes } from "./message-codec.js";
 
 /** A larger append costs more than its round, so batching would save little. */
@@ -17,6 +21,9 @@ const MAX_APPEND_BYTES = 8 << 10;
  * the network or a disk, where it pays to wait for whichever follower is faster each time.
  */
 const MAX_INTERVAL_MS = 3;
+
+/** The context of a watched follower's response to an append. A leader of 0.4.0 ignores it. */
+const WATCHED = Uint8Array.of(1);
 
 /** Appends are numbered by their last index, and reads by their sequence. */
 interface Rounds {
@@ -31,6 +38,8 @@ export interface SpareFollowerGroup {
 }
 
 export class SpareFollower {
+  /** See `RaftNode.setWatched`. */
+  isWatched = false;
   readonly #group: SpareFollowerGroup;
   readonly #appends: Rounds = { sent: 0, answered: 0 };
   readonly #reads: Rounds = { sent: 0, answered: 0 };
@@ -40,14 +49,24 @@ export class SpareFollower {
   #roundStartMs = -Infinity;
   /** Whether the newest round is expected to complete without the spare. */
   #hasSpare = false;
+  /** The peers whose last response said that they are watched. Undefined until there is one. */
+  #watched: Set<PeerId> | undefined;
 
   constructor(group: SpareFollowerGroup) {
     this.#group = group;
   }
 
+  /** An outgoing message as it is to be sent. */
+  marked(message: Message): Message {
+    return this.isWatched && message.type === "appResp" ? { ...message, context: WATCHED } : message;
+  }
+
   /** Call it with each outgoing message. Returns whether it may wait for a batch. `nowMs` is monotonic. */
   onSend(message: Message, nowMs: number): boolean {
     const { type, term, to, index, entries, context } = message;
+    const isWatched = type === "app" && this.#watched?.has(to) === true;
+    // While later entries are on their way, their own announcement follows soon.
+    if (isCommitAnnouncement(message)) return !isWatched || message.commit < index;
     const isAppend = type === "app" && entries.length > 0;
     const round = isAppend ? index + entries.length : type === "heartbeat" ? decodeReadSequence(context) : 0;
     if (round === 0) return false;
@@ -60,13 +79,15 @@ export class SpareFollower {
       this.#roundStartMs = nowMs;
       rounds.sent = round;
     }
-    if (!this.#hasSpare || round < rounds.sent || to === this.#fastest) return false;
+    if (!this.#hasSpare || round < rounds.sent || to === this.#fastest || isWatched) return false;
     return !isAppend || payloadBytes(message) <= MAX_APPEND_BYTES;
   }
 
   /** Call it with each incoming message. */
   onReceive({ type, term, from, index, reject, context }: Message): void {
     const isAppend = type === "appResp" && !reject;
+    if (isAppend && context?.[0] === WATCHED[0]) (this.#watched ??= new Set()).add(from);
+    else if (isAppend) this.#watched?.delete(from);
     const round = isAppend ? index : type === "heartbeatResp" ? decodeReadSequence(context) : 0;
     const rounds = isAppend ? this.#appends : this.#reads;
     if (round <= rounds.answered || term !== this.#term || !this.#group.confState.voters.includes(from)) return;
@@ -84,6 +105,7 @@ export class SpareFollower {
   #reset(term: number): void {
     this.#term = term;
     this.#fastest = NO_PEER;
+    this.#watched = undefined;
     for (const rounds of [this.#appends, this.#reads]) rounds.sent = rounds.answered = 0;
   }
 }

@@ -82,7 +82,7 @@ export async function runPythonReadme(folder: string, env: NodeJS.ProcessEnv, ur
   await runExample("python", url, (code) => output([PYTHON, "-c", code], folder, env));
   const [fixture, ...others] = blocksOf("clients/python/README.md").slice(2);
   assert.deepEqual(others, []);
-  writeFileSync(join(folder, "test_readme.py"), fixture!.code);
+  writeFileSync(join(folder, "test_readme.py"), fixture?.code ?? "");
   const pytest = [PYTHON, "-m", "pytest", "test_readme.py"];
   assert.match(await output(pytest, folder, { ...env, PATH: pathWithRhea(folder) }), /1 passed/);
 }

@@ -173,7 +173,22 @@ describe("a gateway under TLS", function () {
     setUsers("bob");
     await untilGets(bearer("bob"), /^200 bob/, "bob/1");
     for (const user of ["ada", "bob", "ada", "bob"]) assert.match(await take(user, `${user}/n`), /"start":0/);
-    assert.match(await take("bob", "ada/n"), /IDEMPOTENCY_KEY_REUSED/);
+    assert.match(await take("bob", "bob/other"), /IDEMPOTENCY_KEY_REUSED/);
+  });
+
+  it("checks the grants of each call in a batch, and keeps each user's sessions apart", async () => {
+    const session = (seq: number) => `session:${"0".repeat(32)},${seq},1,${Date.now()}`;
+    const statusesOf = async (user: string) => {
+      const calls = [`${user}/batched`, "other/batched"].map((key, at) => `PUT /v1/kv/${key} 1 ${session(at + 1)}\nv`);
+      const results = await text(await send("/v1/batch", { ...bearer(user), method: "POST" }, calls.join("")));
+      return [0, 1].map((index) => new RegExp(`${index} (\\d{3}) \\d+[ \\n]`).exec(results)?.[1]);
+    };
+    setUsers("bob");
+    await untilGets(bearer("bob"), /^200 bob/, "bob/1");
+    for (const user of ["ada", "bob"]) {
+      assert.deepEqual(await statusesOf(user), ["204", "403"]);
+      assert.equal(await get(bearer(user), `${user}/batched`), "200 v");
+    }
   });
 
   it("takes tokens and health checks through the nginx example (needs nginx)", async function () {

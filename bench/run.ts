@@ -30,6 +30,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   "check-perf": () => import("./check-perf.js"),
   migration: () => import("./migration.js"),
   gateway: () => import("./gateway.js"),
+  jobs: () => import("./jobs.js"),
   tenants: () => import("./tenants.js"),
   backup: () => import("./backup.js"),
   "raft-throughput": () => import("./raft-throughput.js"),

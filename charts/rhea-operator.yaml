@@ -244,7 +244,8 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
-    - jsonPath: .spec.stores.replicas
+    - description: Number of stores that the spec or the autoscaler asks for.
+      jsonPath: .status.wantedReplicas
       name: Wanted
       type: integer
     - description: Number of serving stores.
@@ -2300,7 +2301,25 @@ spec:
                       that it last served with, and the cluster is Stalled. A process
                       that runs but is not ready may be replaying its log, so it gets
                       30 minutes, after which it counts as hung and may be restarted.
-                      0 disables the deadline. Defaults to 600.
+                      With 0, no change is ever undone, for any cause. Defaults to
+                      600.
+                    format: int32
+                    maximum: 86400
+                    minimum: 0
+                    type: integer
+                  soakSeconds:
+                    description: Seconds for which the first store, and the first
+                      PD member, must serve with a change before the next one gets
+                      it. A crash of a changed member starts the time again. Defaults
+                      to 60.
+                    format: int32
+                    maximum: 86400
+                    minimum: 0
+                    type: integer
+                  undoWindowSeconds:
+                    description: Seconds after the last member has got a change during
+                      which it is still undone, if a member runs out of memory or
+                      members crash twice. Defaults to 600.
                     format: int32
                     maximum: 86400
                     minimum: 0
@@ -3639,6 +3658,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              wantedReplicas:
+                description: Number of stores that the spec or the autoscaler asks
+                  for.
+                format: int32
+                type: integer
             type: object
         required:
         - spec
@@ -4884,4 +4908,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 9fe2ec254c62cdef447096b0cf9d19b9b70d0bd66f5a67948dc42b4f93672f3e
+# checksum: 3449e956c6f6b2a160cb5111fe790d1846bff9574770c03fa90d1e58a367839c

@@ -31,7 +31,8 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Ready")].status
         - name: Wanted
           type: integer
-          jsonPath: .spec.stores.replicas
+          description: Number of stores that the spec or the autoscaler asks for.
+          jsonPath: .status.wantedReplicas
         - name: Stores
           type: integer
           description: Number of serving stores.
@@ -643,7 +644,19 @@ spec:
                   type: object
                   properties:
                     progressDeadlineSeconds:
-                      description: Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. 0 disables the deadline. Defaults to 600.
+                      description: Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. With 0, no change is ever undone, for any cause. Defaults to 600.
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 86400
+                    soakSeconds:
+                      description: Seconds for which the first store, and the first PD member, must serve with a change before the next one gets it. A crash of a changed member starts the time again. Defaults to 60.
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 86400
+                    undoWindowSeconds:
+                      description: Seconds after the last member has got a change during which it is still undone, if a member runs out of memory or members crash twice. Defaults to 600.
                       type: integer
                       format: int32
                       minimum: 0
@@ -1514,6 +1527,10 @@ spec:
                         format: int64
                 replicas:
                   description: Number of serving stores, excluding those being removed.
+                  type: integer
+                  format: int32
+                wantedReplicas:
+                  description: Number of stores that the spec or the autoscaler asks for.
                   type: integer
                   format: int32
                 selector:

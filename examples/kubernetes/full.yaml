@@ -114,6 +114,8 @@ spec:
     maxReplacements: 3
   rollout:
     progressDeadlineSeconds: 600
+    soakSeconds: 60
+    undoWindowSeconds: 600
   audit:
     enabled: true
     reads: false

@@ -81,4 +81,5 @@ export { isMap, issueAt, labelOf, readManifests, ruleIssues, textAt } from "./ap
 export { quantityBytes, quantityValue } from "./api/quantity.js";
 export { brokenRules, valueAt } from "./api/rules.js";
 export { dataSchemaIssues, keyspaceSchemaIssues, schemaIssues, storeSchemaIssues } from "./api/schema-check.js";
+export { describeBlocked } from "./api/blocked-text.js";
 export { describeStandby } from "./api/standby-text.js";

@@ -59,7 +59,7 @@ spec:
           expr: rhea_cluster_rollout_failed > 0
           labels: { severity: warning }
           annotations:
-            summary: {{ "A change to RheaCluster {{ $labels.namespace }}/{{ $labels.name }} was undone, because a pod did not serve with it. See its Stalled condition." | quote }}
+            summary: {{ "A change to RheaCluster {{ $labels.namespace }}/{{ $labels.name }} was undone, because a pod failed with it. See its Stalled condition." | quote }}
         - alert: RheaReplicasDiffer
           expr: increase(rhea_store_odd_replicas_total[1h]) > 0
           labels: { severity: critical }

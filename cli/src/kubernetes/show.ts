@@ -2,7 +2,7 @@
 import { durationText, renderTable } from "@rhea/common";
 import type { Condition, RheaStore, StoreStatus } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
-import { describeStandby } from "@rhea/resources";
+import { describeBlocked, describeStandby, type BlockedStatus } from "@rhea/resources";
 import { printText } from "../commands/context.js";
 import { renderDocument, write } from "../output.js";
 import {
@@ -38,15 +38,13 @@ export async function showStatus({ kube, cli, output, wallMs }: PluginContext, n
     await write(cli.stdout, `regions: ${total}, ${underReplicated} under-replicated, ${noQuorum} without a quorum\n`);
   }
   if (certificates?.nextExpiryAt !== undefined) {
-    await write(cli.stdout, `certificates: the next expires in ${untilText(certificates.nextExpiryAt, wallMs)}\n`);
+    await write(cli.stdout, `certificates: ${expiryText(certificates.nextExpiryAt, wallMs)}\n`);
   }
   const { backup, standby } = cluster.status;
   const isPrimary = standby === undefined || standby.role === "Primary";
   if (backup !== undefined && isPrimary) await write(cli.stdout, backupLine(backup, wallMs));
   if (standby !== undefined) await write(cli.stdout, `${describeStandby(standby)}\n`);
-  for (const { object, reason, since } of blocked) {
-    await write(cli.stdout, `blocked: ${object}: ${reason} (for ${sinceText(since, wallMs)})\n`);
-  }
+  for (const entry of blocked) await write(cli.stdout, `${blockedLine(entry, wallMs)}\n`);
 }
 
 /** `plan NAME`: what the operator does next, or would do in mode Plan. */
@@ -87,7 +85,7 @@ export async function explain(context: PluginContext, name: string, storeName: s
   const events = await recentEvents(kube, names);
   const lines = [
     ...findings,
-    ...held.map(({ object, reason, since }) => `blocked: ${object}: ${reason} (for ${sinceText(since, wallMs)})`),
+    ...held.map((entry) => blockedLine(entry, wallMs)),
     ...next.map(({ action, reason }) => `next: ${action}: ${reason}`),
     ...(events.length === 0 ? [] : [""]),
     ...events.map(
@@ -188,5 +186,10 @@ function storeTable(stores: readonly StoreStatus[]): string {
 
 const podName = (pod: Pod): string => pod.metadata?.name ?? "";
 const sinceText = (time = "", wallMs: () => number): string => durationText(Math.max(0, wallMs() - Date.parse(time)));
-const untilText = (time: string, wallMs: () => number): string =>
-  durationText(Math.max(0, Date.parse(time) - wallMs()));
+const blockedLine = (entry: BlockedStatus, wallMs: () => number): string =>
+  `blocked: ${describeBlocked(entry)} (for ${sinceText(entry.since, wallMs)})`;
+
+const expiryText = (time: string, wallMs: () => number): string =>
+  Date.parse(time) > wallMs()
+    ? `the next expires in ${durationText(Date.parse(time) - wallMs())}`
+    : `one expired ${sinceText(time, wallMs)} ago`;

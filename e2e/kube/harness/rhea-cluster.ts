@@ -31,6 +31,7 @@ export interface RheaClusterObject extends KubeObject {
     readonly observedGeneration?: number;
     readonly conditions?: readonly Condition[];
     readonly stores?: readonly StoreStatus[];
+    readonly blocked?: readonly { readonly reason: string }[];
     readonly regions?: { readonly total?: number; readonly underReplicated?: number; readonly noQuorum?: number };
     readonly replicas?: number;
     readonly selector?: string;
@@ -80,6 +81,12 @@ interface ClusterLane {
   ): Promise<{ readonly code: number; readonly out: string }>;
 }
 
+interface ClusterApplyOptions {
+  readonly annotations?: Record<string, string>;
+  readonly dryRun?: boolean;
+  readonly isVerbatim?: boolean;
+}
+
 /** Created by `lane.rheaCluster(name)`. */
 export class RheaClusterHandle {
   readonly #lane: ClusterLane;
@@ -94,11 +101,16 @@ export class RheaClusterHandle {
     this.name = name;
   }
 
-  /** Applies the RheaCluster server-side with this spec. */
+  /**
+   * Applies the RheaCluster server-side with this spec. Unless `isVerbatim`, changes get no soak time and are final at
+   * once, so that tests do not wait, and may kill pods afterwards.
+   */
   async apply(
-    spec: object,
-    { annotations, dryRun = false }: { readonly annotations?: Record<string, string>; readonly dryRun?: boolean } = {},
+    given: object,
+    { annotations, dryRun = false, isVerbatim = false }: ClusterApplyOptions = {},
   ): Promise<RheaClusterObject> {
+    const rollout = { soakSeconds: 0, undoWindowSeconds: 0, ...(given as { rollout?: object }).rollout };
+    const spec = isVerbatim ? given : { ...given, rollout };
     const metadata = { name: this.name, ...(annotations === undefined ? {} : { annotations }) };
     const object = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata, spec };
     return this.#lane.apply<RheaClusterObject>(object, { dryRun });

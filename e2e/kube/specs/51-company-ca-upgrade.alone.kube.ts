@@ -39,12 +39,15 @@ describe("a company's intermediate CA", function () {
   let load: Load;
 
   const apply = (clusterImage: string, tls: object = {}) =>
-    demo.apply({
-      image: clusterImage,
-      tls: { issuerSecret: "issuer", ...tls },
-      pd: ONE,
-      stores: { ...ONE, replicas: 3 },
-    });
+    demo.apply(
+      {
+        image: clusterImage,
+        tls: { issuerSecret: "issuer", ...tls },
+        pd: ONE,
+        stores: { ...ONE, replicas: 3 },
+      },
+      { isVerbatim: clusterImage === previous.image },
+    );
   const give = ({ certPem, keyPem }: KeyPair) => {
     const stringData = { "tls.crt": certPem, "tls.key": keyPem, "ca.crt": root.certPem };
     return lane.apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "issuer" }, stringData });

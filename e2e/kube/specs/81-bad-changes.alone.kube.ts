@@ -119,7 +119,8 @@ describe("a bad change", () => {
 
   it("a revert after deadAfterSeconds replaces no store", async () => {
     await apply({ ...ofStores(CRASHING), rollout: { progressDeadlineSeconds: 0 } });
-    await demo.untilSays("Blocked", /[34] times in a row/, 150_000);
+    const hasCrashed = ({ reason }: { readonly reason: string }) => /[34] times in a row/.test(reason);
+    await demo.until("it crashes", ({ status }) => status?.blocked?.some(hasCrashed) === true, 150_000);
     const created = await demo.podsCreatedDuring(async () => {
       await apply();
       await demo.untilReady(60_000);

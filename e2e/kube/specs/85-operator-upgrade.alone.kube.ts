@@ -42,7 +42,7 @@ describe("operator upgrade", () => {
 
   it("the previous release creates a cluster with its default image", async function () {
     await installOperator({}, previous);
-    await demo.apply(spec);
+    await demo.apply(spec, { isVerbatim: true });
     await demo.untilReady(120_000);
     assert.deepEqual(await images(), [previous.image]);
     await lane.apply(resource("RheaKeyspace", "orders", { clusterName: "demo" }));

@@ -134,6 +134,10 @@ export interface DesiredCluster {
   readonly maxReplacements: number;
   /** Time for a member to serve with new settings before they are undone. 0: never. */
   readonly progressDeadlineMs: number;
+  /** How long the first member must serve with a change before the next one gets it. */
+  readonly soakMs: number;
+  /** How long a change can still be undone after the last member has got it. */
+  readonly undoWindowMs: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
   readonly audit: { readonly enabled: boolean; readonly reads: boolean };
   readonly changelog: { readonly keepSeconds: number; readonly maxBytes: number };
@@ -233,6 +237,8 @@ export function resolveCluster(
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     progressDeadlineMs: (cluster.spec.rollout?.progressDeadlineSeconds ?? 600) * 1000,
+    soakMs: (cluster.spec.rollout?.soakSeconds ?? 60) * 1000,
+    undoWindowMs: (cluster.spec.rollout?.undoWindowSeconds ?? 600) * 1000,
     logLevel: config.logLevel ?? "info",
     audit: { enabled: cluster.spec.audit?.enabled ?? false, reads: cluster.spec.audit?.reads ?? false },
     changelog: { ...DEFAULT_CHANGELOG, ...config.changelog },

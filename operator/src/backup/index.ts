@@ -4,6 +4,7 @@
  * itself never opens a backup.
  */
 export { parseAgentReport, type AgentReport } from "./agent-report.js";
+export { beginAgentStep, describeUndoneAgent, endAgentStep, settingsOf, type AgentRollout } from "./agent-rollout.js";
 export { backupHealth, type LastPoint } from "./health.js";
 export {
   causeOf,
@@ -27,6 +28,7 @@ export {
   type Job,
 } from "./jobs.js";
 export {
+  STALLED_REASONS,
   followsBackups,
   gateOf,
   isRoleSettled,

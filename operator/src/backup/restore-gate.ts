@@ -30,7 +30,7 @@ const PINNING_FIELDS = ["source", "sourceClusterId", "time", "id"] as const;
 /** The stored message is cut at this text, so after a rewording the old advice would stay in it for good. */
 const PINNING_ADVICE = "; so that a later restore takes this cluster's newest backup, remove ";
 /** The reasons of a Restored or Primary condition that need a person. */
-const STALLED_REASONS = [
+export const STALLED_REASONS = [
   "RestoreFailed",
   "RestoreIncomplete",
   "AwaitingRestore",

@@ -44,7 +44,7 @@ export interface LeafAction {
 }
 
 /** The state of a certificate's Secret. */
-interface Leaf {
+export interface Leaf {
   readonly exists: boolean;
   /** Whether its ca.crt is as it should be. */
   readonly trusts: boolean;

@@ -18,8 +18,8 @@
  * A rotation starts when the CA nears its expiry or loses its key, on the `rotate-ca` annotation, or when the user
  * provides another CA. The special cases are:
  * - No CA Secret: `create` makes one. If leaves still trust the deleted CA, a rotation starts from that CA instead.
- * - The active CA has expired, or cannot sign while no server has a certificate: `activate` does not wait, because
- *   nothing serves anyway.
+ * - The active CA has expired, or cannot sign while no server has a valid certificate: `activate` does not wait,
+ *   because nothing serves anyway.
  * - The user provides another CA during a rotation: it becomes next-ca, and any old-ca stays trusted.
  * - An issuer signs the certificates: its CA is known only from its answers. An answer from another CA starts a
  *   rotation, and is written after `activate`. While the active CA has its key, `activate` waits for all answers.
@@ -34,7 +34,7 @@ import { isSameAuthority, readAuthority, readUserCa, trustOf } from "./authority
 import { bundle, formatChains, isSameBundle, readChains, type Chain } from "./ca-bundle.js";
 import { ENDORSER_KEY, OLD_ENDORSERS, endorserEntries, oldEndorsersOf, readEndorser } from "./endorser.js";
 import type { CertificateInput, CertificatePolicy, DesiredLeaf } from "./input.js";
-import { ANNOTATIONS, checkLeaf, endorsingFromMs, type LeafAction } from "./leaf.js";
+import { ANNOTATIONS, checkLeaf, endorsingFromMs, type Leaf, type LeafAction } from "./leaf.js";
 
 /** A write to the authority's Secret. */
 export interface CaAction {
@@ -67,6 +67,8 @@ export interface CertificatePlan extends Expiries {
   readonly blocked: string | undefined;
   /** Whether that keeps a certificate from being issued. */
   readonly isStalled: boolean;
+  /** The Secrets whose certificates have expired. */
+  readonly expired: readonly string[];
   /** The certificates to get from the issuer, including those that it has signed and that must still wait. */
   readonly requests: readonly DesiredLeaf[];
   /** When to plan again even if nothing changes. */
@@ -108,7 +110,14 @@ function decide(input: CertificateInput): CertificatePlan {
   const userCa = checkUserCa(input);
   const state = readAuthority(input.ca, userCa.kind === "usable" ? userCa.authority : undefined);
   const refusal = userCa.kind === "refused" ? userCa.reason : undefined;
-  const idle = { actions: [], requests: [], nextMs: Infinity, caExpiresMs: undefined, nextExpiryMs: undefined };
+  const idle = {
+    actions: [],
+    expired: [],
+    requests: [],
+    nextMs: Infinity,
+    caExpiresMs: undefined,
+    nextExpiryMs: undefined,
+  };
   if (state.kind === "damaged") {
     const reason = `Secret ${input.caName}: ${state.reason}: restore it, or delete it to get a new CA`;
     return { ...idle, phase: "damaged", blocked: reason, isStalled: false };
@@ -124,19 +133,7 @@ function decide(input: CertificateInput): CertificatePlan {
   const isExpired = active.info.notAfterMs <= nowMs;
   const trust = trustOf(input.ca?.data ?? {}, input.additionalCas);
   const leaves = input.wanted.map((wanted) => checkLeaf(wanted, input, active, trust));
-  const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
-  const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
-  const isStalled = refusal !== undefined && leaves.some(({ needsIssuer }) => needsIssuer);
-  const needsAll = next !== undefined || !isIssuerKnown(input);
-  const requests = input.issuer ? input.wanted.filter((_leaf, at) => needsAll || leaves[at]?.needsIssuer) : [];
-  const report = {
-    phase,
-    blocked: refusal,
-    isStalled,
-    requests,
-    caExpiresMs: active.info.notAfterMs,
-    nextExpiryMs,
-  } as const;
+  const report = { phase, blocked: refusal, ...reportOn(leaves, input, active, next, refusal) } as const;
   const wantsNew = rotationReason(input, userCa, active, next, old);
   if (wantsNew !== undefined) {
     const isActive =
@@ -148,14 +145,17 @@ function decide(input: CertificateInput): CertificatePlan {
   const since = Math.max(0, ...leaves.map(({ writtenMs }) => writtenMs ?? 0));
   const dueMs = Math.min(
     ...leaves.map((leaf) => leaf.dueMs),
-    ...[endorsingFromMs(input)].filter((ms) => ms > nowMs),
+    ...[endorsingFromMs(input), ...leaves.map(({ notAfterMs = Infinity }) => notAfterMs)].filter((ms) => ms > nowMs),
     userCa.kind === "none" ? caRenewalTimeMs(active, policy) : Infinity,
   );
   if (phase === "distributing") {
     const isDistributed = leaves.every((leaf) => !leaf.exists || (leaf.trusts && leaf.writtenMs !== undefined));
     const readyMs = since + policy.propagationMs;
     const servers = leaves.filter((_leaf, at) => input.wanted[at]?.usages !== "client");
-    const isUrgent = isExpired || (servers.length > 0 && servers.every((leaf) => !leaf.exists && leaf.needsIssuer));
+    const isUrgent =
+      isExpired ||
+      (servers.length > 0 &&
+        servers.every((leaf) => (leaf.notAfterMs ?? (leaf.exists ? Infinity : 0)) <= nowMs && leaf.needsIssuer));
     const isDue = canActivate(input, active, next) && isDistributed && (isUrgent || readyMs <= nowMs);
     const awaited = isDue && !isUrgent ? missingTrustReason(input, next) : undefined;
     if (isDue && awaited === undefined)
@@ -169,6 +169,26 @@ function decide(input: CertificateInput): CertificatePlan {
     return { ...report, actions: [], nextMs: areAllReissued ? Math.min(readyMs, dueMs) : dueMs };
   }
   return { ...report, actions: writes, nextMs: dueMs };
+}
+
+/** @param leaves in the order of `input.wanted` */
+function reportOn(
+  leaves: readonly Leaf[],
+  input: CertificateInput,
+  active: Authority,
+  next: Authority | undefined,
+  refusal: string | undefined,
+): Pick<CertificatePlan, "isStalled" | "expired" | "requests" | keyof Expiries> {
+  const { wanted, issuer, nowMs } = input;
+  const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
+  const needsAll = next !== undefined || !isIssuerKnown(input);
+  return {
+    isStalled: refusal !== undefined && leaves.some(({ needsIssuer }) => needsIssuer),
+    expired: wanted.filter((_leaf, at) => (leaves[at]?.notAfterMs ?? Infinity) <= nowMs).map(({ name }) => name),
+    requests: issuer ? wanted.filter((_leaf, at) => needsAll || leaves[at]?.needsIssuer) : [],
+    caExpiresMs: active.info.notAfterMs,
+    nextExpiryMs: ends.length === 0 ? undefined : Math.min(...ends),
+  };
 }
 
 /** Activation discards the old key, so the next CA must be able to sign. */

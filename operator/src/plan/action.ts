@@ -76,12 +76,17 @@ export type Action = Step & {
   readonly undo: string;
 };
 
+/** The kinds of root cause, in the order in which they lead a condition's message. */
+export const CAUSES = ["certificate", "outage", "change", "node", "space", "undoneChange"] as const;
+
 /** An action that has to wait, or a problem that the operator cannot fix. */
 export interface Blocked {
   /** A store, a region or the cluster, as users call it. */
   readonly object: string;
   /** The cause and the fix. Contains no elapsed times, which would cause a status write on every reconcile. */
   readonly reason: string;
+  /** Set on a root cause, of which other entries are likely to be consequences. */
+  readonly cause?: (typeof CAUSES)[number];
   /** Resolves by itself, without the user. Default false. */
   readonly isWaiting?: boolean;
   /** Monotonic time of the next retry, if known. Stable across reconciles. */
@@ -169,4 +174,9 @@ export function describeStep(step: Step): string {
     case "setClusterConfig":
       return "set the configuration of pd";
   }
+}
+
+/** As {@link describeStep}, but the same for all regions that are repaired for one store. */
+export function describeWork(step: Step): string {
+  return step.kind === "replacePeer" ? `replace the peers on ${step.fromName}` : describeStep(step);
 }

@@ -1,6 +1,7 @@
 /** Derives a RheaCluster's status conditions from the plan and the cluster's health. */
-import type { Condition } from "@rhea/resources";
-import { describeStep, type Action, type Blocked } from "./action.js";
+import { describeBlocked, type Condition } from "@rhea/resources";
+import { describeWork, type Action, type Blocked } from "./action.js";
+import { listWithin, summarize } from "./summary.js";
 
 /** A condition without `lastTransitionTime`, which the platform adds. */
 export type ConditionWithoutTime = Omit<Condition, "lastTransitionTime">;
@@ -18,6 +19,8 @@ export interface ConditionInput {
   readonly regions: { readonly total: number; readonly underReplicated: number; readonly noQuorum: number } | undefined;
   /** PD's metadata was rebuilt, and there may be regions that it does not know. */
   readonly isPartial: boolean;
+  /** PD's leader is new, and the stores that it has not heard from may well serve. */
+  readonly awaitsStores: boolean;
   /** Whether a majority of PD's voters is healthy; undefined while PD is unreachable. */
   readonly isPdHealthy: boolean | undefined;
   /** The cluster matches the spec, and no action is planned. */
@@ -52,51 +55,56 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
   const hasRolloutFailed = input.blocked.some(({ isRolloutFailure }) => isRolloutFailure === true);
   const isReady = input.isConverged && !hasRolloutFailed && !isSuspended && !input.isPartial && diskFull === undefined;
   const blocking = input.blocked.filter(({ isWaiting }) => isWaiting !== true);
-  // Suspension is no failure, although whatever keeps a member from stopping is.
-  const isSuspension = ({ object }: Blocked) => isSuspended && !input.isDeleted && object === "cluster";
-  const stuck = blocking.filter((each) => each.nextTryMs === undefined && !isSuspension(each));
+  const stuck = input.blocked.filter((each) => needsUser(each, isSuspended && !input.isDeleted));
   // Leader evictions are renewed for as long as a node is cordoned or a rollout is stuck.
   const isStalled =
     hasRolloutFailed || (!isReady && actions.every(({ kind }) => kind === "evictLeaders") && stuck.length > 0);
   const isReconciling = !isReady && !isStalled && !isSuspended && mode === "Reconcile";
-  // An incomplete list of regions can prove a condition false, but never true.
-  const known = (isTrue: boolean | undefined) => (isTrue === true && input.isPartial ? undefined : isTrue);
+  // An incomplete list of regions can prove a condition false, but never true. With stores unheard, it is the reverse.
+  const known = (isTrue: boolean | undefined) =>
+    (isTrue === true ? input.isPartial : input.awaitsStores) ? undefined : isTrue;
   const isAvailable = known(regions && regions.total > 0 && regions.noQuorum === 0);
   const hasQuorum = known(regions && input.isPdHealthy !== false && regions.noQuorum === 0);
-  const waits = input.blocked.filter(({ isWaiting }) => isWaiting === true);
-  const progress = actions.length > 0 ? actions.map(describeStep).join("; ") : waits.map(describeBlocked).join("; ");
   return [
     condition(
       "Ready",
       isReady,
       hasRolloutFailed && input.hasView && diskFull === undefined ? ROLLOUT_FAILED : readyReason(input, isReady),
-      diskFull === undefined ? counts : `${diskFull}; ${counts}`,
+      diskFull ?? counts,
     ),
     condition(
       "Reconciling",
       isReconciling,
       actions.length > 0 ? "Acting" : isReady ? "Settled" : "Waiting",
-      isReconciling ? progress : "",
+      isReconciling ? describeProgress(input) : "",
     ),
     condition(
       "Stalled",
       isStalled,
       hasRolloutFailed ? ROLLOUT_FAILED : isStalled ? "Blocked" : "Moving",
-      isStalled ? stuck.map(describeBlocked).join("; ") : "",
+      isStalled ? summarize(stuck) : "",
     ),
     condition("Available", isAvailable, availableReason(input, isAvailable), counts),
     condition("QuorumHealthy", hasQuorum, "Counted", counts),
-    condition(
-      "Blocked",
-      blocking.length > 0,
-      blocking.length === 0 ? "Nothing" : "Held",
-      blocking.map(describeBlocked).join("; "),
-    ),
+    condition("Blocked", blocking.length > 0, blocking.length === 0 ? "Nothing" : "Held", summarize(blocking)),
   ];
 }
 
-function availableReason({ hasView }: ConditionInput, isAvailable: boolean | undefined): string {
+/** Whether an entry stalls the cluster. Suspension is no failure, although whatever keeps a member from stopping is. */
+export function needsUser({ object, isWaiting, nextTryMs }: Blocked, isSuspended: boolean): boolean {
+  return isWaiting !== true && nextTryMs === undefined && !(isSuspended && object === "cluster");
+}
+
+function describeProgress({ actions, blocked }: ConditionInput): string {
+  const waits = blocked.filter(({ isWaiting }) => isWaiting === true);
+  if (actions.length === 0) return summarize(waits);
+  const causes = waits.filter(({ cause }) => cause !== undefined).map(describeBlocked);
+  return listWithin([...causes.slice(0, 1), ...new Set(actions.map(describeWork))], "status.plan");
+}
+
+function availableReason({ hasView, awaitsStores }: ConditionInput, isAvailable: boolean | undefined): string {
   if (!hasView) return "NoPlacementDriver";
+  if (awaitsStores && isAvailable === undefined) return "AwaitingStores";
   return isAvailable === true ? "AllRegionsServe" : "SomeRegionsDoNot";
 }
 
@@ -108,9 +116,4 @@ function readyReason({ isSuspended, isDeleted, hasView, mode, diskFull }: Condit
   if (!hasView) return "NoPlacementDriver";
   if (diskFull !== undefined) return "DiskFull";
   return mode === "Paused" ? "Paused" : "NotSettled";
-}
-
-/** Formats a blocked entry as one line. */
-export function describeBlocked({ object, reason }: Blocked): string {
-  return `${object}: ${reason}`;
 }

@@ -6,10 +6,11 @@
  */
 export { modeNow, plan } from "./plan.js";
 export type { Plan } from "./plan.js";
-export { describeStep } from "./action.js";
+export { describeStep, describeWork } from "./action.js";
 export type { Action, Blocked, MemberPlacement } from "./action.js";
 export type {
   AutoscaleState,
+  Exits,
   Host,
   MemberRecord,
   Observed,
@@ -24,11 +25,13 @@ export type {
   StoreRecord,
 } from "./observed.js";
 export { EXIT_DISK_LOST } from "./member-state.js";
-export { ROLLOUT_FAILED, describeBlocked } from "./conditions.js";
+export { ROLLOUT_FAILED, needsUser } from "./conditions.js";
+export { byCause, clip, mergeRegions, summarize } from "./summary.js";
 export { isStart } from "./priority.js";
 export { nextTryOf } from "./processes.js";
 export { hasLeft } from "./store-health.js";
 export { FRESH_POLL_MS, START_GRACE_MS } from "./member-state.js";
 export { describeSlowStores } from "./slow-stores.js";
 export { mustChangeNode } from "./node-conflict.js";
-export type { Component, ObservedRollout, Revision, RolloutState } from "./revision-state.js";
+export { IMPAIRMENTS } from "./revision-state.js";
+export type { Component, ObservedRollout, Revision, RolloutState, Trial } from "./revision-state.js";

@@ -1,36 +1,25 @@
-/** Tracks the revision that each member last served with, and finds the one to which a member can return. */
+/** Compares a member's revisions with the spec's, and finds the one to which it can return. */
 import { isDeepStrictEqual } from "node:util";
 import type { DesiredCluster } from "../api/resolve.js";
-import { defined } from "../defined.js";
-import { hostLossOf, isBroken, servesSteadily } from "./member-state.js";
+import { hostLossOf, isBroken } from "./member-state.js";
 import type { MemberRecord, PdView } from "./observed.js";
 import type { Revision } from "./revision-state.js";
 
-/** Makes the pod's revision the served one, once it serves. A member without any need not wait for its probes. */
-export function withServedRevision<Member extends MemberRecord>(record: Member, view: PdView | undefined): Member {
-  const { process, podRevision: pod, servedRevision: before } = record;
-  const isKnownToPd =
-    view?.stores.some(({ name, isConnected }) => name === record.name && isConnected) === true ||
-    view?.members.some(({ name, isHealthy }) => name === record.name && isHealthy) === true;
-  const isFirst = before === undefined && process.kind === "running" && (process.isReady === true || isKnownToPd);
-  if (pod === undefined || !(isFirst || servesSteadily(record))) return record;
-  const known = before?.settings["image"] === pod.settings["image"] ? before?.featureLevel : undefined;
-  return { ...record, servedRevision: { ...pod, ...defined({ featureLevel: view?.featureLevel ?? known }) } };
-}
-
 /**
  * The revision other than the spec's that a member last served with, or else the one that most of its peers did. There
- * is none once all have served with the spec's, or once the feature level has risen, which an earlier image refuses.
+ * is none once the spec's is final, or once the feature level has risen, which an earlier image refuses.
  *
  * @param record undefined for a member that is about to be added
+ * @param previous the one that all members have left, while the spec's is not final
  */
 export function lastGoodRevision(
   record: MemberRecord | undefined,
   members: readonly MemberRecord[],
+  previous: Revision | undefined,
   { image }: DesiredCluster,
   view: PdView | undefined,
 ): Revision | undefined {
-  const served = members.flatMap(({ servedRevision }) => servedRevision ?? []);
+  const served = [...members.flatMap(({ servedRevision }) => servedRevision ?? []), ...(previous ? [previous] : [])];
   const supportsLevel = ({ settings }: Revision) => {
     if (image === undefined || settings["image"] === image) return true;
     const ofImage = served.filter((other) => other.settings["image"] === settings["image"]);
@@ -38,11 +27,24 @@ export function lastGoodRevision(
     return levels.length === 0 || Math.max(...levels) >= (view?.featureLevel ?? 0);
   };
   const candidates = served.filter((each) => each.outdated !== undefined && supportsLevel(each));
-  const count = ({ settings }: Revision) =>
-    candidates.filter((other) => isDeepStrictEqual(other.settings, settings)).length;
+  const count = (revision: Revision) => candidates.filter((other) => isSameRevision(other, revision)).length;
   return (
     candidates.find((each) => each === record?.servedRevision) ?? candidates.toSorted((a, b) => count(b) - count(a))[0]
   );
+}
+
+export function isSameRevision(one: Revision | undefined, other: Revision | undefined): boolean {
+  return one !== undefined && isDeepStrictEqual(one.settings, other?.settings);
+}
+
+/** Whether it has a pod of the spec's revision that is not being deleted. */
+export function runsSpec({ podRevision, process }: MemberRecord): boolean {
+  return podRevision !== undefined && podRevision.outdated === undefined && process.kind !== "stopping";
+}
+
+/** Whether the rollout has yet to reach it, or to see it serve. */
+export function lacksSpec({ podRevision, servedRevision }: MemberRecord): boolean {
+  return (podRevision?.outdated ?? servedRevision?.outdated) !== undefined;
 }
 
 export function hasServedSpec({ servedRevision }: MemberRecord): boolean {

@@ -1,8 +1,9 @@
 /** The part of the plan that reports a lost quorum of regions or PD, and protects volumes after a forced recovery. */
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { isTransient, type Context, type ClassifiedStore } from "./store-health.js";
-import { hostLossOf } from "./member-state.js";
-import type { PdRegion, PdView } from "./observed.js";
+import { runsSpec } from "./last-good.js";
+import { diskLossOf, hostLossOf, whyPending } from "./member-state.js";
+import type { MemberRecord, PdView } from "./observed.js";
 
 /** The command for a forced recovery. The operator never runs one itself, because it can lose acknowledged writes. */
 export function recoverCommand({ desired }: Context): string {
@@ -22,34 +23,80 @@ export function checkTotalLoss({ observed: { stores, view, host } }: Context): P
     host === undefined
       ? "set spec.restoreFrom, and if claims are left, set suspend, delete them all and unset it (without Kubernetes: delete the data directory)"
       : "delete the RheaCluster and its claims, create it again and run rheactl restore";
-  return blocked("cluster", `the volumes of all stores are lost: bring them back, or restore a backup: ${restore}`);
+  return blocked("cluster", `the volumes of all stores are lost: bring them back, or restore a backup: ${restore}`, {
+    cause: "outage",
+  });
+}
+
+/** Whether the member's data is known to be lost or stale, so that neither waiting nor a revert brings it back. */
+export function hasLostData({ record, pd }: Pick<ClassifiedStore, "pd"> & { readonly record: MemberRecord }): boolean {
+  const { host, nodeConflict } = record;
+  const isLostWithNode = host?.state === "gone" && nodeConflict !== undefined && nodeConflict.nodeLabels === undefined;
+  return diskLossOf(record) !== undefined || pd?.diskLost === true || isLostWithNode;
 }
 
 /** Reports regions that would have no quorum even with the stores that are starting. */
 export function checkQuorum(context: Context): PlanPart {
   const { view, stores } = context;
   if (view === undefined) return checkPdHosts(context);
+  if (view.awaitsStores === true) return EMPTY_PLAN;
   const missing = stores.filter((store) => store.pd?.isConnected === false && !isTransient(store));
-  const missingIds = new Set(missing.map(({ pd }) => pd?.storeId));
-  const isLost = ({ hasQuorum, peers }: PdRegion) => {
+  const lost = missing.filter(hasLostData);
+  const report = (count: number, why: string) =>
+    blocked("regions", `${count} of ${view.regions.length} have no quorum, because ${why}`, { cause: "outage" });
+  const beyondRepair = countWithoutQuorum(view, lost);
+  if (beyondRepair > 0) {
+    const why = `the volumes of ${namesOf(lost)} are lost or are stale copies`;
+    return report(beyondRepair, `${why}; unless you can bring them back, run ${recoverCommand(context)}`);
+  }
+  const count = countWithoutQuorum(view, missing);
+  const [first] = missing
+    .filter((store) => !lost.includes(store) && (store.pd?.regionCount ?? 0) > 0)
+    .toSorted((a, b) => Number(isChanged(b.record)) - Number(isChanged(a.record)));
+  if (count === 0 || first === undefined) return EMPTY_PLAN;
+  return report(count, `${namesOf(missing)} ${missing.length === 1 ? "is" : "are"} down; ${wayBack(first.record)}`);
+}
+
+function countWithoutQuorum({ regions }: PdView, missing: readonly ClassifiedStore[]): number {
+  const ids = new Set(missing.map(({ pd }) => pd?.storeId));
+  return regions.filter(({ hasQuorum, peers }) => {
     const voters = peers.filter(({ isVoter }) => isVoter);
-    return !hasQuorum && voters.filter(({ storeId }) => missingIds.has(storeId)).length * 2 >= voters.length;
-  };
-  if (!view.regions.some(isLost)) return EMPTY_PLAN;
-  return blocked(
-    "regions",
-    `some have no quorum: bring back ${missing.map(({ record }) => record.name).join(", ")}; ` +
-      `if their volumes are lost or are stale copies, or a recovery was interrupted, run ${recoverCommand(context)}`,
-  );
+    return !hasQuorum && voters.filter(({ storeId }) => ids.has(storeId)).length * 2 >= voters.length;
+  }).length;
+}
+
+function namesOf(members: readonly { readonly record: MemberRecord }[]): string {
+  const names = members.map(({ record }) => record.name);
+  return names.length <= 3 ? names.join(", ") : `${names.slice(0, 2).join(", ")} and ${names.length - 2} more`;
+}
+
+/** Whether it has a change with which it has not served. */
+function isChanged(record: MemberRecord): boolean {
+  return runsSpec(record) && record.servedRevision?.outdated !== undefined && hostLossOf(record) === undefined;
+}
+
+/** The step that brings back a member whose data is intact. */
+function wayBack(record: MemberRecord): string {
+  const { name, host, servedRevision } = record;
+  if (isChanged(record))
+    return `${name} has not served with the change of ${servedRevision?.outdated ?? ""}: revert it`;
+  if (host?.state === "notReady")
+    return `${host.name} is not ready: bring it back, or if it is lost for good, run kubectl delete node ${host.name}`;
+  const why = whyPending(record) ?? hostLossOf(record);
+  return why === undefined ? `see the log of ${name}, and bring it back` : `bring back ${name}: ${why}`;
 }
 
 function checkPdHosts({ pds, desired }: Context): PlanPart {
-  const lost = pds.filter(({ record }) => hostLossOf(record) !== undefined).map(({ record }) => record.name);
-  if (lost.length * 2 <= pds.length) return EMPTY_PLAN;
-  return blocked(
-    "nodes",
-    `PD has no quorum: bring back the nodes of ${lost.join(", ")}; if they are permanently lost, run kubectl rhea recover ${desired.name} --reset-pd`,
-  );
+  const missing = pds.filter(({ record }) => hostLossOf(record) !== undefined);
+  const lost = pds.filter(({ record }) => hasLostData({ record, pd: undefined }));
+  const intact = missing.find((pd) => !lost.includes(pd));
+  if (missing.length * 2 <= pds.length) return EMPTY_PLAN;
+  const step =
+    lost.length * 2 >= pds.length || intact === undefined
+      ? `their volumes are lost with them: run kubectl rhea recover ${desired.name} --reset-pd`
+      : wayBack(intact.record);
+  const reason = `PD has no quorum, because the nodes of ${namesOf(missing)} are down; ${step}`;
+  return blocked("nodes", reason, { cause: "outage" });
 }
 
 /**

@@ -5,6 +5,13 @@
 import type { ClusterConfig, ClusterSettingName, Revocation } from "@rhea/proto";
 import type { Component, ObservedRollout, Revision } from "./revision-state.js";
 
+/** How often a process has ended in its present pod. */
+export interface Exits {
+  readonly count: number;
+  /** How it ended last, as a phrase that follows "it". Absent if its node stopped it. */
+  readonly crash?: string;
+}
+
 /** The process of a store or of a PD member, as the platform sees it. Times are on the clock of `now`. */
 export type ProcessState =
   /** Not running, and nothing is wrong with that: never started, or stopped on purpose. On Kubernetes: no pod. */
@@ -30,6 +37,8 @@ export type ProcessState =
       readonly unreadySidecars?: string;
       /** Present if the previous run was killed for lack of memory. */
       readonly oomKill?: string;
+      /** Absent if this is its first run, or the platform does not count them. */
+      readonly exits?: Exits;
     }
   /** Asked to stop, not gone yet. */
   | { readonly kind: "stopping"; readonly sinceMs: number }
@@ -42,6 +51,8 @@ export type ProcessState =
       readonly oomKill?: string;
       /** The last line that it logged, if that is known. */
       readonly message?: string;
+      /** Includes this one. Absent if the platform does not count them. */
+      readonly exits?: Exits;
       readonly atMs: number;
       /** Consecutive exits without a stable run; >= 1. */
       readonly failures: number;
@@ -106,6 +117,8 @@ export interface MemberRecord {
   readonly servedRevision?: Revision;
   /** Set by revisions.ts: whether it gets another revision if it keeps failing. */
   readonly awaitsRevision?: boolean;
+  /** Set by revisions.ts: why the rollout must not restart it yet, although that would be safe. */
+  readonly restartDelay?: { readonly reason: string; readonly isWaiting: boolean };
   /** What it runs: the full reference of the image. */
   readonly image?: string;
   /** The image's tag. */
@@ -170,6 +183,8 @@ export interface PdStore {
   readonly keptBytes: number;
   /** One of its volumes has less free space than `disk.reserveBytes`. */
   readonly isLowOnSpace?: true;
+  /** While it is low on space: what is free on its data volume, and its reserve, which is 0 if it does not say. */
+  readonly space?: { readonly freeBytes: number; readonly reserveBytes: number };
   /** What makes it slower than the other stores, such as "slow disk". */
   readonly slowness?: string;
   /** Absent if the store has not reported yet. */
@@ -284,6 +299,8 @@ export interface PdView {
    * not in the list.
    */
   readonly isPartial?: true;
+  /** PD's leader is new and has not heard from every store, so healthy stores and regions may seem to be down. */
+  readonly awaitsStores?: true;
   /** PD's members; removed ones are not among them. */
   readonly members: readonly PdMember[];
   readonly config: PdConfig;

@@ -221,7 +221,14 @@ describe("a placement driver that has lost its records", () => {
     const { status } = plan(seen, wanted(), NOW);
     const blocked = status.conditions.find(({ type }) => type === "Blocked");
     assert.equal(blocked?.status, "True");
-    assert.match(blocked.message, /^pd: run kubectl rhea pd demo rebuild .* lost its data \(store 5 holds data\)/);
+    assert.match(
+      blocked.message,
+      /^pd: .* lost its data \(store 5 holds data\); stores have lost theirs too: .* recover/,
+    );
+    assert.match(
+      blockedOf({ ...seen, stores: [record(0)] }),
+      /; the stores keep serving: run kubectl rhea pd demo rebuild/,
+    );
     assert.equal(status.conditions.find(({ type }) => type === "Ready")?.status, "False");
   });
 });

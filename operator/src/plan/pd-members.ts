@@ -1,7 +1,7 @@
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import { isGone, pdQuorum, type ClassifiedPd } from "./pd-health.js";
-import { recoverCommand } from "./lost-quorum.js";
+import { hasLostData, recoverCommand } from "./lost-quorum.js";
 import { FRESH_POLL_MS, describeProcessState, hadEnded, hostLossOf, isRestarting } from "./member-state.js";
 import { awaitsNode, isOverdue, reportKept } from "./node-conflict.js";
 import type { PdRecord, PdView } from "./observed.js";
@@ -67,12 +67,12 @@ function reportDataLoss({ record, health }: ClassifiedPd, context: Context): Pla
   if (pds.filter(isLost).length * 2 < pds.length) return EMPTY_PLAN; // the others can still form a quorum
   const others = pds.length - 1;
   const second = others === 0 ? "it has no second member" : `its ${others} other members have no quorum`;
-  return blocked(
-    record.name,
-    `the placement driver's data is lost (${health.why}) and ${second}: restore its directory, or delete what is left of all members' directories ` +
-      "or volumes: a new one is then rebuilt from the stores; they keep serving meanwhile; " +
-      `if stores are lost too, or run on volume copies, run ${recoverCommand(context)}`,
-  );
+  const step = context.stores.some(hasLostData)
+    ? `stores have lost theirs too: run ${recoverCommand(context)}`
+    : "the stores keep serving: restore its directory, or delete what is left of all members' directories or volumes, and a new one is rebuilt from the stores";
+  return blocked(record.name, `the placement driver's data is lost (${health.why}) and ${second}; ${step}`, {
+    cause: "outage",
+  });
 }
 
 /** Stops a removed member, then deletes its data. */

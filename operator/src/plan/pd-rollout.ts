@@ -1,9 +1,11 @@
 import { EMPTY_PLAN, act, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import { isHealthStale, pdQuorum, type ClassifiedPd } from "./pd-health.js";
-import { lacksImage } from "./last-good.js";
+import { lacksImage, runsSpec } from "./last-good.js";
 import { isPodUnready, isRestarting, outdatedOf } from "./member-state.js";
 import { cannotReturn } from "./node-conflict.js";
+import { lacksNodeOrDisk } from "./rollout-failure.js";
+import { reportDelay } from "./soak.js";
 
 /**
  * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has
@@ -35,11 +37,16 @@ export function planPdRollout({ pds, stores, view, desired, now }: Context): Pla
     const isWaiting = unhealthy.every(
       ({ record, health }) => health.kind === "starting" || health.kind === "live" || isRestarting(record, now),
     );
-    return blocked(name, `the change of ${changed} waits for ${names.join("; ")}`, { isWaiting });
+    const isToBlame = !isWaiting && unhealthy.some(({ record }) => runsSpec(record) && !lacksNodeOrDisk(record));
+    const reason = `the change of ${changed} waits for ${names.join("; ")}`;
+    return isToBlame
+      ? blocked(name, `${reason}; revert or fix the settings`, { cause: "change" })
+      : blocked(name, reason, { isWaiting });
   }
   const unready = others.find(({ record }) => isPodUnready(record.process) && outdatedOf(record.process) === undefined);
   if (unready !== undefined && !isPodUnready(process))
     return blocked(name, `the rollout waits: the pod of ${unready.record.name} is not ready`, { isWaiting: true });
+  if (next.record.restartDelay !== undefined) return reportDelay(name, next.record.restartDelay);
   const quorum = pdQuorum(view).text;
   const transferee = others.find(({ record }) => outdatedOf(record.process) === undefined) ?? others[0];
   if (next.member?.isLeader === true && transferee !== undefined) {

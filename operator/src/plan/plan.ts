@@ -11,7 +11,8 @@ import { checkSpace } from "./disk-space.js";
 import { computeDisruptions, reportHeldEvictions, type Disruptions } from "./disruptions.js";
 import { checkIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./store-health.js";
-import { recoverCommand, checkQuorum, checkTotalLoss } from "./lost-quorum.js";
+import { recoverCommand, checkQuorum, checkTotalLoss, hasLostData } from "./lost-quorum.js";
+import { reportLostNodes } from "./lost-nodes.js";
 import { hasJustStarted, isRestarting } from "./member-state.js";
 import type { AutoscaleState, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
@@ -20,11 +21,13 @@ import { placeMembers } from "./placement.js";
 import { prioritizeData } from "./priority.js";
 import { planProcesses, planSuspend } from "./processes.js";
 import { planReplacement } from "./replacement.js";
-import { assignRevisions, planUndo, reviewRevisions, type RevisionReview, type RevisionState } from "./revisions.js";
+import { assignRevisions, reviewRevisions, type RevisionReview, type RevisionState } from "./revisions.js";
 import { planRollout, restartBroken } from "./rollout.js";
 import { planScale } from "./scale.js";
 import { planForGuests, waitForHost } from "./shared-pd.js";
 import { makeStatus, type PlannedStatus } from "./status.js";
+import { byCause, mergeRegions } from "./summary.js";
+import { planUndo } from "./undo.js";
 import { protectVolumes } from "./volumes.js";
 
 /** The actions to take now, the blocked work, and the cluster's status. */
@@ -69,7 +72,8 @@ export function plan(observed: Observed, desired: DesiredCluster, now: number): 
   const colocation = findColocation(context);
   const placed = placeMembers(context, spread, pdMove, decide(context, review, { scaling, spread, pdMove }));
   // No action is added from here on, so these two see every start, stop and restart.
-  const { revisions, ...part } = assignRevisions(context, review, protectVolumes(context, placed));
+  const { revisions, actions, blocked: all } = assignRevisions(context, review, protectVolumes(context, placed));
+  const part = { actions, blocked: byCause(mergeRegions(all)) };
   return {
     mode,
     actions: part.actions,
@@ -102,7 +106,8 @@ function decide(context: Context, review: RevisionReview, { scaling, spread, pdM
   const part = joinParts(
     totalLoss ?? checkQuorum(context),
     observed.host === undefined ? planPdMembers(context, pdMove) : EMPTY_PLAN,
-    planUndo(context, review),
+    planUndo(context, review.rollouts),
+    reportLostNodes(context),
     planProcesses(context),
     planClusterConfig(context),
     context.view?.isPartial === true
@@ -119,11 +124,16 @@ function decide(context: Context, review: RevisionReview, { scaling, spread, pdM
 
 /** Blocks changes to stores while PD's list of regions is incomplete: an unlisted region may need any of them. */
 function waitForRegions(context: Context): PlanPart {
-  return blocked(
-    "stores",
-    "the placement driver's records were rebuilt, and not every key range has been reported by a leader yet: until then no store is moved, restarted or removed; if this persists, " +
-      `bring back the stores that are missing: some keys can be neither read nor written; if they are lost, or a recovery was interrupted, run ${recoverCommand(context)}`,
-  );
+  const { view, stores } = context;
+  const what =
+    "PD's records were rebuilt, and no leader has reported some key ranges yet: no store is changed meanwhile";
+  if (view?.awaitsStores === true) return blocked("stores", what, { isWaiting: true });
+  const isRecovering = view?.stores.some(({ drainOrigin }) => drainOrigin === "recovery") === true;
+  const step =
+    isRecovering || stores.some(hasLostData)
+      ? `if this persists, stores are lost or a recovery was interrupted: run ${recoverCommand(context)}`
+      : "if this persists, bring back the stores that are missing, or see their logs";
+  return blocked("stores", `${what}; ${step}`, { cause: "outage" });
 }
 
 function changeStores(context: Context, { wanted, cause }: Scaling, spread: SpreadDecision): PlanPart {
@@ -163,18 +173,11 @@ export function modeNow({ mode, pause }: DesiredCluster, wallMs: number): Desire
 }
 
 function checkPdView(context: Context): PlanPart {
-  const { view, pds, desired, observed, now } = context;
+  const { view, pds, observed, now } = context;
   const { pdError, host } = observed;
   if (host?.blocker !== undefined) return waitForHost(host, pdError);
   if (view !== undefined) return EMPTY_PLAN;
-  if (observed.view?.recordsLost !== undefined) {
-    return blocked(
-      "pd",
-      `run kubectl rhea pd ${desired.name} rebuild (without Kubernetes: rheactl pd rebuild): the placement driver has lost its data ` +
-        `(${observed.view.recordsLost}) and is rebuilt from the stores; they keep serving, and nothing is changed meanwhile; ` +
-        `if stores are lost too, or run on volume copies, instead run ${recoverCommand(context)}`,
-    );
-  }
+  if (observed.view?.recordsLost !== undefined) return reportLostRecords(context, observed.view.recordsLost);
   if (host !== undefined) return waitForHost(host, pdError);
   const running = pds.filter(({ record }) => record.initialised && record.process.kind === "running");
   const [first] = running;
@@ -184,6 +187,14 @@ function checkPdView(context: Context): PlanPart {
   const isWaiting = pds.some(({ record }) => isRestarting(record, now) || hasJustStarted(record, now));
   const reason = `PD is not responding${why}: regions and stores are left unchanged until it does`;
   return blocked(object, reason, isWaiting ? { isWaiting } : {});
+}
+
+function reportLostRecords(context: Context, evidence: string): PlanPart {
+  const { name } = context.desired;
+  const step = context.stores.some(hasLostData)
+    ? `stores have lost theirs too: run ${recoverCommand(context)}`
+    : `the stores keep serving: run kubectl rhea pd ${name} rebuild (without Kubernetes: rheactl pd rebuild), or on volume copies, kubectl rhea recover ${name}`;
+  return blocked("pd", `the placement driver has lost its data (${evidence}); ${step}`, { cause: "outage" });
 }
 
 /** Reports regions whose replicas have diverged with no quorum in agreement. */

@@ -14,6 +14,7 @@ import {
 import { cannotReturn, isKeptOffNode, isOverdue, mustChangeNode, reportConflict } from "./node-conflict.js";
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
+import { nameRegions } from "./summary.js";
 
 const BACKOFF = { firstMs: 1_000, maxMs: 30_000 };
 
@@ -124,7 +125,7 @@ function stopLostStore(store: ClassifiedStore, why: string, context: Context): P
       !(view !== undefined && isFresh(region, view) && quorumOf(context, region, store).hasQuorum),
   );
   if (view === undefined || view.isPartial === true || atRisk.length > 0) {
-    const regions = atRisk.length === 0 ? "regions" : `region ${atRisk.map(({ regionId }) => regionId).join(", ")}`;
+    const regions = atRisk.length === 0 ? "regions" : nameRegions(atRisk);
     return blocked(
       name,
       `${why}; it is not stopped: nothing proves that ${regions} can spare it: bring up other stores`,
@@ -208,8 +209,7 @@ function restartUnresponsive(context: Context): PlanPart {
   const reason = outdated === undefined ? next.why : `${next.why}; its settings are outdated: ${outdated}`;
   const needing = regionsThatNeed(context, next.store);
   if (needing.length > 0) {
-    const ids = needing.map(({ regionId }) => regionId).join(", ");
-    return blocked(name, `${reason}; it is not restarted: without it region ${ids} may have no quorum`);
+    return blocked(name, `${reason}; it is not restarted: without it ${nameRegions(needing)} may have no quorum`);
   }
   return act({
     kind: "restartProcess",

@@ -108,6 +108,24 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(failed(5_000)), [replace(5)]);
   });
 
+  it("only waits while the new store has registered, and has yet to connect", () => {
+    const seen = observed({
+      stores: [
+        record(0),
+        record(1),
+        record(2, { process: DISK_LOST }),
+        record(3, { process: { kind: "running", sinceMs: NOW - 2_000 } }),
+      ],
+      view: view({
+        stores: [pdStore(0), pdStore(1), pdStore(2, { diskLost: true }), pdStore(3, { isConnected: false })],
+      }),
+    });
+    assert.deepEqual(
+      plan(seen, wanted(), NOW).blocked.map(({ object, isWaiting }) => [object, isWaiting]),
+      [["regions", true]],
+    );
+  });
+
   it("touches no region without a proven quorum, and says what is missing", () => {
     const seen = observed({
       nextOrdinal: 4,
@@ -117,7 +135,7 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(seen), ["start demo-store-1"]);
     assert.match(
       blockedOf(seen),
-      /region 5: its peer on demo-store-2 is not replaced: 1 of 3 voters are up, quorum is 2/,
+      /region 5: the peer on demo-store-2 is not replaced: 1 of 3 voters are up, quorum is 2/,
     );
   });
 
@@ -141,7 +159,7 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(seen), []);
     assert.match(
       blockedOf(seen),
-      /region 5: its peer on demo-store-2 has no store to move to: each of the 2 live stores/,
+      /region 5: the peer on demo-store-2 has no store to move to: each of the 2 live stores/,
     );
   });
 

@@ -7,7 +7,15 @@
  */
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
-import { isMember, isServing, isTransient, isEmpty, type Context, type ClassifiedStore } from "./store-health.js";
+import {
+  isConnecting,
+  isMember,
+  isServing,
+  isTransient,
+  isEmpty,
+  type Context,
+  type ClassifiedStore,
+} from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
 import { hadEnded, hostLossOf, seconds } from "./member-state.js";
 import { isOverdue, reportKept } from "./node-conflict.js";
@@ -120,7 +128,8 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
     const fromName = fromIds.get(lost.storeId) ?? "";
     const unsafe = unsafeReason(context, view, region);
     if (unsafe !== undefined) {
-      blockers.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe}` });
+      const reason = `the peer on ${fromName} is not replaced: ${unsafe}`;
+      blockers.push({ object, reason, ...(isStoreReturning(context) ? { isWaiting: true } : {}) });
       continue;
     }
     // A learner needs no target: PD removes it, and adds another when it can.
@@ -130,7 +139,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       const barred = level === "" ? "" : `, or is ruled out by regions.isolationLevel: add a store in another ${level}`;
       blockers.push({
         object,
-        reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it${barred}`,
+        reason: `the peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it${barred}`,
         ...(isStoreComing(context) ? { isWaiting: true } : {}),
       });
       continue;
@@ -149,11 +158,17 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
 }
 
 /** Whether a store is starting, or about to be added in place of a dead one. */
-function isStoreComing({ stores, desired }: Context): boolean {
+function isStoreComing(context: Context): boolean {
+  const { stores, desired } = context;
   const members = stores.filter(isMember);
   const isJoining = members.some(({ pd }) => pd === undefined);
   const wanted = desired.autoscale?.minReplicas ?? desired.storeReplicas;
-  return stores.some(isTransient) || (!isJoining && members.length < wanted);
+  return isStoreReturning(context) || (!isJoining && members.length < wanted);
+}
+
+/** Whether PD is about to hear from a store that it counts as down. */
+function isStoreReturning({ stores, view, now }: Context): boolean {
+  return view?.awaitsStores === true || stores.some((store) => isTransient(store) || isConnecting(store, now));
 }
 
 /** The repairs to request now. The choice rotates, so that regions for which PD has no store do not starve the rest. */

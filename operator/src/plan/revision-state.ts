@@ -11,22 +11,50 @@ export interface Revision {
   readonly pullSecrets: readonly string[];
   /** How the spec differs; absent if this is the spec's revision. */
   readonly outdated?: string;
+  /** Set if the spec only asks for a `restart`, or if it changes which nodes suit a pod (`placement`). */
+  readonly difference?: "restart" | "placement";
   /** The highest feature level at which it is known to have served. */
   readonly featureLevel?: number;
 }
 
-/** The progress of the spec's revision. If it is lost, at most one step is repeated. */
+/** The ways in which a member can serve worse than it should. */
+export const IMPAIRMENTS = ["down", "outOfMemory", "lowOnSpace", "replicasDown", "silent"] as const;
+export type Impairment = (typeof IMPAIRMENTS)[number];
+
+/** The time from the first member that serves with the spec's revision until that is final. Times are Unix ms. */
+export interface Trial {
+  /** What they return to if it fails. */
+  readonly previous: Revision;
+  /** When the first member began to serve, or one last crashed. */
+  readonly soakStartMs: number;
+  /** When the latest member began to serve. */
+  readonly lastServedMs: number;
+  /** Of all members together, since each began to serve. */
+  readonly crashes: number;
+  /**
+   * Those that have served, with the exits of their pods that are accounted for. A pinned member was added on a node
+   * that `previous` may exclude, so it cannot return.
+   */
+  readonly members: Readonly<Record<string, { readonly exits: number; readonly isPinned?: boolean }>>;
+}
+
+/** The progress of the spec's revision. If it is lost, a step is repeated, and the members that serve keep it. */
 export interface RolloutState {
   /**
    * The members that the rollout has reached, and that do not serve yet. The value is the Unix time in ms from which
    * the deadline counts, or null while it does not.
    */
   readonly updating: Readonly<Record<string, number | null>>;
-  /** Holds the rollout for this generation of the spec. */
-  readonly failure?: { readonly generation: number; readonly message: string };
+  /** What was wrong with each member before the rollout reached it. The change is not blamed for that. */
+  readonly baseline?: Readonly<Record<string, readonly Impairment[]>>;
+  readonly trial?: Trial;
+  /** Holds the rollout until the spec's revision changes. One of PD also holds the stores' revision of that time. */
+  readonly failure?: { readonly message: string; readonly storesRevision?: string };
 }
 
 export interface ObservedRollout {
+  /** Identifies the spec's revision. */
+  readonly revision: string;
   /** The previous plan's state, or an empty one if the spec's revision has changed since. */
   readonly state: RolloutState;
   /** Present if the spec's revision has not passed its dry run. */

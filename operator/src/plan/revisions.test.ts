@@ -19,13 +19,17 @@ function member(podRevision: Revision | undefined, servedRevision: Revision, sta
   return { process, servedRevision, ...(podRevision && { podRevision }) };
 }
 
+function rolloutsOf(pd: RolloutState, store: RolloutState) {
+  return { pd: { revision: "p", state: pd }, store: { revision: "s", state: store } };
+}
+
 /** Plans an upgrade that PD has finished. Stores that are not given serve with the old image. */
 function decide(stores: readonly Partial<StoreRecord>[], state: RolloutState, more: Partial<Observed> = {}, spec = {}) {
   const seen = observed({
     pds: [pdRecord(0, member(NEW, NEW))],
     stores: [0, 1, 2].map((i) => record(i, stores[i] ?? member(OLD, OLD))),
     view: view({ featureLevel: 12 }),
-    rollouts: { pd: { state: { updating: {} } }, store: { state } },
+    rollouts: rolloutsOf({ updating: {} }, state),
     ...more,
   });
   const { actions, revisions, blocked } = plan(seen, wanted({ image: "rhea:2", ...spec }), NOW);
@@ -89,7 +93,7 @@ describe("revisions", () => {
   });
 
   describe("after a failure", () => {
-    const failed = { updating: {}, failure: { generation: 1, message: "failed" } };
+    const failed = { updating: {}, failure: { message: "failed" } };
     const pruned = member(OLD, OLD, pending("starting", 3_600_000));
 
     it("stay with a member that has served with them", () => {
@@ -109,7 +113,7 @@ describe("revisions", () => {
     it("of PD reach only such a store", () => {
       const pds = [pdRecord(0, member(NEW, { ...NEW, outdated: "resources" }, CRASHING))];
       const steps = (stores: Partial<StoreRecord>[], state: RolloutState) =>
-        decide(stores, state, { pds, rollouts: { pd: { state: failed }, store: { state } } }).steps.filter((step) =>
+        decide(stores, state, { pds, rollouts: rolloutsOf(failed, state) }).steps.filter((step) =>
           step.includes("store"),
         );
       assert.deepEqual(steps([], { updating: {} }), []);
@@ -138,10 +142,9 @@ describe("revisions", () => {
     assert.match(advice({ ...READY, unreadySidecars: "proxy" }), /check its sidecars/);
   });
 
-  it("are tried again for a new generation of the spec", () => {
-    const failed = { updating: {}, failure: { generation: 1, message: "failed" } };
-    assert.deepEqual(decide([], failed).steps, []);
-    assert.deepEqual(decide([], failed, {}, { generation: 2 }).steps, ["move leaders off demo-store-0"]);
+  it("are not tried again for an edit that changes no pod", () => {
+    const failed = { updating: {}, failure: { message: "failed" } };
+    assert.deepEqual(decide([], failed, {}, { generation: 2 }).steps, []);
   });
 
   it("let a reverted store restart before it counts as dead", () => {

@@ -1,37 +1,39 @@
 /**
  * Decides which revision of the pod settings each member runs, so that a bad change stops at one pod.
  *
- * A member keeps the revision that it last served with, also in a new pod, until the rollout restarts it. It is then
- * `updating` until it serves. If that takes too long, the rollout has failed. A failed rollout and one that a dry run
- * has rejected are held: running members stay as they are, and no further member gets the spec's revision.
+ * A member keeps the revision that it last served with, also in a new pod, until the rollout restarts it. The next one
+ * follows once it serves as well as before, and after the first one, a soak time later. A rollout that has failed
+ * (rollout-failure.ts) or that a dry run has rejected is held: no further member gets the spec's revision. After a
+ * failure, those that have it also return to the last good one.
  *
  * `reviewRevisions` runs before the other parts of the plan, and leaves `outdated` only on the processes that they may
  * restart. `assignRevisions` runs after them. A platform without `Observed.rollouts` always starts the spec's revision.
  */
-import { isDeepStrictEqual } from "node:util";
 import type { DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
-import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
-import { isBroken, isOpeningData, isStuck, outdatedOf, servesSteadily } from "./member-state.js";
+import type { Action, PlanPart } from "./action.js";
+import { cannotStartOutdated, hasServedSpec, lacksImage } from "./last-good.js";
+import { revisionStateOf, type MemberRevision } from "./member-revision.js";
+import { isBroken, isStuck, outdatedOf } from "./member-state.js";
 import { cannotReturn, mustChangeNode } from "./node-conflict.js";
 import type { MemberRecord, Observed } from "./observed.js";
-import type { Component, Revision, RolloutState } from "./revision-state.js";
 import { isStart } from "./priority.js";
-import { cannotStartOutdated, hasServedSpec, lacksImage, lastGoodRevision, withServedRevision } from "./last-good.js";
-import { trackProgress } from "./rollout-progress.js";
+import type { Component, Revision, RolloutState } from "./revision-state.js";
+import { trackProgress, type Progress } from "./rollout-progress.js";
+import { isSoaking, restartDelayOf } from "./soak.js";
 import type { Context } from "./store-health.js";
+import { UNDO_REASON, isUndoDue } from "./undo.js";
 
 /** The rollout of PD or of the stores. */
-interface Rollout {
-  readonly members: readonly MemberRecord[];
-  readonly state: RolloutState;
+interface Rollout extends Progress {
   /** What may not get the spec's revision. A quota holds only restarts, because the settings themselves are valid. */
   readonly hold: "all" | "restarts" | undefined;
   /** The API server refuses the spec's revision, even for a member that has served with it. */
   readonly isRejected: boolean;
   /** PD goes first, and has not got that far. */
   readonly awaitsPd: boolean;
-  readonly lastGood: (record: MemberRecord | undefined) => Revision | undefined;
+  readonly observed: Observed;
+  readonly desired: DesiredCluster;
   readonly now: number;
 }
 
@@ -48,76 +50,90 @@ export interface RevisionState {
   readonly served: ReadonlyMap<string, Revision>;
 }
 
-const UNDO = "the rollout has failed, and it returns to the last good revision";
-
-export function reviewRevisions(given: Observed, desired: DesiredCluster, now: number): RevisionReview {
-  const { rollouts: seen, view } = given;
-  if (seen === undefined) return { observed: given };
-  const pds = given.pds.map((record) => withServedRevision(record, view));
-  const stores = given.stores.map((record) => withServedRevision(record, view));
-  const track = (component: Component, members: readonly MemberRecord[]) => {
-    const lastGood = (record: MemberRecord | undefined) => lastGoodRevision(record, members, desired, view);
-    const state = trackProgress({ component, members, lastGood, observed: given, desired, now }, seen[component].state);
-    return { members, lastGood, state, now, isRejected: seen[component].rejection === "other" };
-  };
-  const [ofPd, ofStores] = [track("pd", pds), track("store", stores)];
+export function reviewRevisions(observed: Observed, desired: DesiredCluster, now: number): RevisionReview {
+  const { rollouts: seen } = observed;
+  if (seen === undefined) return { observed };
+  const input = { observed, desired, now };
+  const ofPd = trackProgress({ ...input, component: "pd" }, observed.pds, seen.pd.state);
+  const ofStores = trackProgress({ ...input, component: "store" }, observed.stores, seen.store.state);
   const rejections = [seen.pd.rejection, seen.store.rejection];
   const holdOf = (isHeld: boolean): Rollout["hold"] => {
     if (isHeld || rejections.includes("other")) return "all";
     return rejections.includes("quota") ? "restarts" : undefined;
   };
-  const hasPdFailed = ofPd.state.failure !== undefined;
-  const pd = { ...ofPd, hold: holdOf(hasPdFailed), awaitsPd: false };
-  const needsSpec = stores.some((each) => cannotStartOutdated(each, now) || each.name in ofStores.state.updating);
+  const failure = ofPd.state.failure && { storesRevision: seen.store.revision, ...ofPd.state.failure };
+  const pd = {
+    ...input,
+    ...ofPd,
+    state: { ...ofPd.state, ...defined({ failure }) },
+    hold: holdOf(failure !== undefined),
+    isRejected: seen.pd.rejection === "other",
+    awaitsPd: false,
+  };
+  const awaitsPd = ofPd.members.some((record) => lacksImage(record, desired));
+  const needsSpec = ofStores.members.some(
+    (each) => cannotStartOutdated(each, now) || each.name in ofStores.state.updating,
+  );
+  // The edit that failed on PD may be as bad for the stores. A later one is not, unless it needs PD's image.
+  const sharesFailure =
+    failure !== undefined && !needsSpec && (awaitsPd || failure.storesRevision === seen.store.revision);
   const store = {
+    ...input,
     ...ofStores,
-    hold: holdOf(
-      ofStores.state.failure !== undefined || seen.pd.rejection !== undefined || (hasPdFailed && !needsSpec),
-    ),
-    awaitsPd: pds.some((record) => lacksImage(record, desired)),
+    hold: holdOf(ofStores.state.failure !== undefined || seen.pd.rejection !== undefined || sharesFailure),
+    isRejected: seen.store.rejection === "other",
+    awaitsPd,
   };
-  return {
-    observed: { ...given, pds: pds.map((each) => review(each, pd)), stores: stores.map((each) => review(each, store)) },
-    rollouts: { pd, store },
-  };
+  const pds = ofPd.members.map((each) => review(each, pd));
+  const stores = ofStores.members.map((each) => review(each, store));
+  return { observed: { ...observed, pds, stores }, rollouts: { pd, store } };
 }
 
 function review<Member extends MemberRecord>(record: Member, rollout: Rollout): Member {
-  const { process, podRevision: pod } = record;
-  if (pod === undefined || process.kind === "stopped" || process.kind === "stopping") return record;
-  if (process.outdated !== pod.outdated) return record; // the pod is being restored, or is another cluster's
+  const revision = revisionStateOf(record, rollout);
+  const { process } = record;
+  if (revision.kind === "noPod" || process.kind === "stopped" || process.kind === "stopping") return record;
   const { outdated: _before, ...rest } = process;
-  const lastGood = rollout.lastGood(record);
-  const isLastGood = isDeepStrictEqual(pod.settings, lastGood?.settings);
-  const outdated = pendingChange(record, rollout, isLastGood);
+  const outdated = reasonToRestart(record, revision, rollout);
   const getsOtherRevision =
-    pod.outdated === undefined
-      ? lastGood !== undefined
-      : outdated !== undefined && !cannotReturn(record) && (!isLastGood || mayUpdate(record.name, rollout));
-  const awaitsRevision = getsOtherRevision && record.directory === "present";
-  return { ...record, process: { ...rest, ...defined({ outdated }) }, awaitsRevision };
+    "change" in revision
+      ? outdated !== undefined &&
+        !cannotReturn(record) &&
+        (revision.kind === "abandoned" || mayUpdate(record.name, rollout))
+      : rollout.lastGood(record) !== undefined;
+  return {
+    ...record,
+    process: { ...rest, ...defined({ outdated }) },
+    awaitsRevision: getsOtherRevision && record.directory === "present",
+    ...defined({ restartDelay: "change" in revision ? restartDelayOf(record, rollout) : undefined }),
+  };
 }
 
 /** The reason to restart a member for its settings now, if there is one. */
-function pendingChange(record: MemberRecord, rollout: Rollout, isLastGood: boolean): string | undefined {
-  const { hold, state, now } = rollout;
-  const { outdated } = record.podRevision ?? {};
-  const hasLastGood = rollout.lastGood(record) !== undefined;
-  if (outdated === undefined) {
-    const isAffected = hasServedSpec(record)
-      ? record.process.kind === "exited" && isStuck(record, now)
-      : !servesSteadily(record) && !isOpeningData(record, now);
-    return state.failure !== undefined && hasLastGood && isAffected ? UNDO : undefined;
-  }
+function reasonToRestart(record: MemberRecord, revision: MemberRevision, rollout: Rollout): string | undefined {
+  const { hold, now } = rollout;
   const isRunning = record.process.kind === "running";
   // Otherwise a replacement would cancel itself by taking the spare quota.
-  if (hold === "restarts" && isRunning && mustChangeNode(record)) return outdated;
-  if (hold !== undefined) return isRunning || isLastGood || !hasLastGood ? undefined : outdated;
-  if (isRunning || !isLastGood || cannotReturn(record)) return outdated;
-  // The spec may be the fix for a member that cannot run any more.
-  return isStuck(record, now) && record.nodeConflict === undefined && mayUpdate(record.name, rollout)
-    ? outdated
-    : undefined;
+  const isMoving = hold === "restarts" && isRunning && mustChangeNode(record);
+  switch (revision.kind) {
+    case "noPod":
+    case "updating":
+    case "current":
+      return undefined;
+    case "failed":
+      return isUndoDue(record, rollout, now) ? UNDO_REASON : undefined;
+    case "abandoned": {
+      const canReturn = !isRunning && rollout.lastGood(record) !== undefined;
+      return hold === undefined || isMoving || canReturn ? revision.change : undefined;
+    }
+    case "lastGood": {
+      if (hold !== undefined) return isMoving ? revision.change : undefined;
+      if (isRunning || cannotReturn(record)) return revision.change;
+      // The spec may be the fix for a member that cannot run any more.
+      const mayBeFixed = isStuck(record, now) && record.nodeConflict === undefined && mayUpdate(record.name, rollout);
+      return mayBeFixed ? revision.change : undefined;
+    }
+  }
 }
 
 /**
@@ -166,27 +182,20 @@ export function assignRevisions(
     reached[component].push(name);
     return action;
   });
-  const served = [...servedRevisions(rollouts.pd), ...servedRevisions(rollouts.store)];
+  const served = [...rollouts.pd.members, ...rollouts.store.members].flatMap(({ name, servedRevision }) =>
+    servedRevision === undefined ? [] : [[name, servedRevision] as const],
+  );
   const states = { pd: withReached(rollouts.pd, reached.pd), store: withReached(rollouts.store, reached.store) };
   return { ...part, actions, revisions: { rollouts: states, served: new Map(served) } };
 }
 
-/** A member that has failed with the spec's revision no longer counts as having served with it. */
-function servedRevisions(rollout: Rollout): (readonly [string, Revision])[] {
-  return rollout.members.flatMap((record) => {
-    const hasFailed = hasServedSpec(record) && outdatedOf(review(record, rollout).process) === UNDO;
-    const revision = hasFailed ? rollout.lastGood(record) : record.servedRevision;
-    return revision === undefined ? [] : [[record.name, revision] as const];
-  });
-}
-
 /** The revision of a member that is not being updated. Undefined: the spec's, which has served or is the only one. */
-function fallbackOf(
-  record: MemberRecord | undefined,
-  { members, hold, isRejected, lastGood }: Rollout,
-): Revision | undefined {
+function fallbackOf(record: MemberRecord | undefined, rollout: Rollout): Revision | undefined {
+  const { members, hold, isRejected, lastGood } = rollout;
   const isProven =
-    record?.servedRevision === undefined ? hold !== "all" && members.some(hasServedSpec) : hasServedSpec(record);
+    record?.servedRevision === undefined
+      ? hold !== "all" && members.some(hasServedSpec) && !isSoaking(rollout)
+      : hasServedSpec(record);
   return isProven && !isRejected ? undefined : lastGood(record);
 }
 
@@ -208,19 +217,4 @@ function withReached({ state, members }: Rollout, added: readonly string[]): Rol
   const untouched = members.filter(isUntouched).map(({ name }) => name);
   const kept = Object.entries(state.updating).filter(([name]) => !untouched.includes(name));
   return { ...state, updating: Object.fromEntries([...kept, ...added.map((name) => [name, null] as const)]) };
-}
-
-/** Reports a failed rollout, and restarts the members that it has left running but never ready. */
-export function planUndo({ pds, stores, desired }: Context, { rollouts }: RevisionReview): PlanPart {
-  const advice = `correct the spec, or run kubectl rhea restart ${desired.name} to try again`;
-  const report = (object: string, { failure }: RolloutState) =>
-    failure === undefined ? EMPTY_PLAN : blocked(object, `${failure.message}; ${advice}`, { isRolloutFailure: true });
-  if (rollouts === undefined) return EMPTY_PLAN;
-  const restarts = [...pds, ...stores]
-    .map(({ record }) => record)
-    .filter(({ process }) => process.kind === "running" && process.outdated === UNDO && process.isReady === false)
-    .map(({ name }) =>
-      act({ kind: "restartProcess", name, reason: UNDO, proof: "it does not serve", undo: "none needed" }),
-    );
-  return joinParts(report("pd", rollouts.pd.state), report("stores", rollouts.store.state), ...restarts);
 }

@@ -1,89 +1,194 @@
-/** Follows the members that a rollout has reached, and fails it when one of them misses the deadline. */
+/** Follows the members that a rollout has reached: which of them have served with the change, and for how long. */
 import type { DesiredCluster } from "../api/resolve.js";
-import { cannotStartOutdated, hasServedSpec } from "./last-good.js";
+import { defined } from "../defined.js";
+import { hadBefore, impairmentsOf, regressionsOf, reliableView } from "./impairments.js";
 import {
-  VIEW_FRESH_MS,
-  diskLossOf,
-  describeProcessState,
-  hostLossOf,
-  isOpeningData,
-  isPodUnready,
-  seconds,
-  whyPending,
-} from "./member-state.js";
+  cannotStartOutdated,
+  hasServedSpec,
+  isSameRevision,
+  lacksSpec,
+  lastGoodRevision,
+  runsSpec,
+} from "./last-good.js";
+import { isStuck, servesSteadily } from "./member-state.js";
 import type { MemberRecord, Observed } from "./observed.js";
-import type { Component, Revision, RolloutState } from "./revision-state.js";
+import type { Component, Revision, RolloutState, Trial } from "./revision-state.js";
+import { findFailure, lacksNodeOrDisk, newCrashesOf } from "./rollout-failure.js";
 
 interface ProgressInput {
   readonly component: Component;
-  readonly members: readonly MemberRecord[];
-  readonly lastGood: (record: MemberRecord) => Revision | undefined;
   readonly observed: Observed;
   readonly desired: DesiredCluster;
   readonly now: number;
 }
 
-/** Returns the next state. A member that has no good revision to return to has no deadline either. */
-export function trackProgress(input: ProgressInput, before: RolloutState): RolloutState {
-  const { members, lastGood, observed, desired, now } = input;
-  const { generation, suspend } = desired;
+export interface Progress<Member extends MemberRecord = MemberRecord> {
+  /** With their next `servedRevision`. */
+  readonly members: readonly Member[];
+  readonly state: RolloutState;
+  /** The revision to which a member can return; for undefined, that of a member that is about to be added. */
+  readonly lastGood: (record: MemberRecord | undefined) => Revision | undefined;
+}
+
+/** Takes a rollout from its state in the previous plan to the next one. */
+export function trackProgress<Member extends MemberRecord>(
+  input: ProgressInput,
+  given: readonly Member[],
+  before: RolloutState,
+): Progress<Member> {
+  const { observed, desired, now } = input;
+  const members = given.map((record) => withServedRevision(record, before, input));
+  const trial = nextTrial(input, given, members, before);
+  const progressOf = (records: readonly Member[], state: RolloutState): Progress<Member> => ({
+    members: records,
+    state,
+    lastGood: (record) =>
+      trial?.members[record?.name ?? ""]?.isPinned === true
+        ? undefined
+        : lastGoodRevision(record, records, trial?.previous, desired, observed.view),
+  });
+  const { lastGood } = progressOf(members, before);
   const revertible = members.filter((record) => lastGood(record) !== undefined);
-  if (revertible.length === 0 || suspend) return { updating: {} };
+  if (revertible.length === 0) return progressOf(members, { updating: {} });
+  const state = { updating: {}, ...defined({ baseline: nextBaseline(input, members, before), trial }) };
+  const undone = (failure: NonNullable<RolloutState["failure"]>) =>
+    progressOf(
+      members.map((record) => withoutSpec(record, trial, lastGood(record), now)),
+      { ...state, failure },
+    );
   // If the last good revision no longer starts, only the spec's can bring a member back, so it is tried again.
-  const isHeld = before.failure?.generation === generation && !members.some((each) => cannotStartOutdated(each, now));
-  if (isHeld) return { updating: {}, failure: before.failure };
+  if (before.failure !== undefined && !members.some((each) => cannotStartOutdated(each, now)))
+    return undone(before.failure);
+  if (desired.suspend) return progressOf(members, state);
+  const next = { ...state, updating: nextUpdating(input, members, revertible, before) };
+  const message = findFailure({ ...input, members, lastGood, before, state: next });
+  return message === undefined ? progressOf(members, next) : undone({ message });
+}
+
+/** Makes the pod's revision the served one, once it is proven. A member without any need not wait for its probes. */
+function withServedRevision<Member extends MemberRecord>(
+  record: Member,
+  state: RolloutState,
+  input: ProgressInput,
+): Member {
+  const { view } = input.observed;
+  const { process, podRevision: pod, servedRevision: before } = record;
+  if (pod === undefined || process.kind !== "running") return record;
+  const isKnownToPd =
+    view?.stores.some(({ name, isConnected }) => name === record.name && isConnected) === true ||
+    view?.members.some(({ name, isHealthy }) => name === record.name && isHealthy) === true;
+  const hasServed =
+    before === undefined
+      ? process.isReady === true || isKnownToPd
+      : servesSteadily(record) && (isSameRevision(pod, before) || provesSpec(record, state, input));
+  if (!hasServed) return record;
+  const known = before?.settings["image"] === pod.settings["image"] ? before?.featureLevel : undefined;
+  return { ...record, servedRevision: { ...pod, ...defined({ featureLevel: view?.featureLevel ?? known }) } };
+}
+
+/** A ready store proves a change only if PD finds it no worse than before. A fix does not wait for PD to return. */
+function provesSpec(record: MemberRecord, state: RolloutState, { component, observed, now }: ProgressInput): boolean {
+  if (!runsSpec(record) || state.failure !== undefined) return false;
+  if (component === "pd") return true;
+  const view = reliableView(observed.view);
+  return view === undefined ? hadBefore(state, record, "down") : regressionsOf(record, state, view, now).length === 0;
+}
+
+/**
+ * After a failure, a member no longer counts as having served with the spec's revision. One that had it before the
+ * trial began keeps it unless it crashes.
+ */
+function withoutSpec<Member extends MemberRecord>(
+  record: Member,
+  trial: Trial | undefined,
+  lastGood: Revision | undefined,
+  now: number,
+): Member {
+  const isCrashing = runsSpec(record) && record.process.kind === "exited" && isStuck(record, now);
+  const mustReturn = hasServedSpec(record) && (isCrashing || trial?.members[record.name] !== undefined);
+  return mustReturn && lastGood !== undefined ? { ...record, servedRevision: lastGood } : record;
+}
+
+function nextBaseline(
+  { observed, now }: ProgressInput,
+  members: readonly MemberRecord[],
+  { baseline }: RolloutState,
+): RolloutState["baseline"] {
+  const view = reliableView(observed.view);
+  const entries = members.flatMap((record) => {
+    const { name, process, podRevision, servedRevision } = record;
+    const known = baseline?.[name] ?? [];
+    const isUnchanged =
+      podRevision?.outdated !== undefined && isSameRevision(podRevision, servedRevision) && process.kind !== "stopping";
+    const found = isUnchanged ? [...(view ? [] : known), ...impairmentsOf(record, view, now)] : known;
+    return found.length === 0 ? [] : [[name, [...new Set(found)]] as const];
+  });
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+}
+
+/**
+ * There is no trial for a mere restart, or for a revision that some member has had for longer, as after a revert.
+ *
+ * @param given the members before those that serve now were marked so
+ */
+function nextTrial(
+  input: ProgressInput,
+  given: readonly MemberRecord[],
+  members: readonly MemberRecord[],
+  before: RolloutState,
+): Trial | undefined {
+  const { observed, desired } = input;
+  const { wallMs, view } = observed;
+  const { trial } = before;
+  const proven = members.filter((record, at) => hasServedSpec(record) && !hasServedSpec(given[at] ?? record));
+  if (trial === undefined && (proven.length === 0 || given.some(hasServedSpec))) return undefined;
+  const previous = lastGoodRevision(undefined, given, trial?.previous, desired, view);
+  if (previous === undefined || previous.difference === "restart" || wouldPrecedeStores(previous, input))
+    return undefined;
+  const lastServedMs = proven.length > 0 ? wallMs : (trial?.lastServedMs ?? wallMs);
+  const isOver = !members.some(lacksSpec) && wallMs - lastServedMs >= desired.undoWindowMs;
+  if (isOver && before.failure === undefined) return undefined;
+  const crashes = members.reduce((sum, record) => sum + newCrashesOf(record, before, input), 0);
+  const entries = members.flatMap((record, at) => {
+    const isPinned = given[at]?.servedRevision === undefined && previous.difference === "placement";
+    const entry = trial?.members[record.name] ?? (proven.includes(record) ? { exits: 0, isPinned } : undefined);
+    if (entry === undefined) return [];
+    const { process } = record;
+    const exits = process.kind === "running" || process.kind === "exited" ? (process.exits?.count ?? 0) : entry.exits;
+    return [[record.name, { ...entry, exits }] as const];
+  });
+  return {
+    previous,
+    soakStartMs: crashes > 0 ? wallMs : (trial?.soakStartMs ?? wallMs),
+    lastServedMs,
+    crashes: before.failure === undefined ? (trial?.crashes ?? 0) + crashes : 0,
+    members: Object.fromEntries(entries),
+  };
+}
+
+/** PD must not be older than a store, and the feature level may rise at any moment once stores have the image. */
+function wouldPrecedeStores({ settings }: Revision, { component, observed, desired }: ProgressInput): boolean {
+  if (component === "store" || desired.image === undefined || settings["image"] === desired.image) return false;
+  return observed.stores.some(({ podRevision }) => podRevision?.settings["image"] === desired.image);
+}
+
+/** A member that has no good revision to return to has no deadline either. */
+function nextUpdating(
+  { observed }: ProgressInput,
+  members: readonly MemberRecord[],
+  revertible: readonly MemberRecord[],
+  { updating }: RolloutState,
+): RolloutState["updating"] {
   const isProven = members.some(hasServedSpec);
-  const updating = Object.fromEntries(
+  return Object.fromEntries(
     revertible.flatMap((record) => {
       const { name, servedRevision, refusal } = record;
       // The pod tells it too, in case the state was lost.
-      const isReached = name in before.updating || (runsSpec(record) && (servedRevision !== undefined || !isProven));
+      const isReached = name in updating || (runsSpec(record) && (servedRevision !== undefined || !isProven));
       if (!isReached || hasServedSpec(record)) return [];
       if (lacksNodeOrDisk(record)) return [[name, null] as const];
       const hasBegun = runsSpec(record) || refusal !== undefined;
-      return [[name, before.updating[name] ?? (hasBegun ? observed.wallMs : null)] as const];
+      return [[name, updating[name] ?? (hasBegun ? observed.wallMs : null)] as const];
     }),
   );
-  const [message] = revertible.flatMap((record) => failureOf(record, updating[record.name], input) ?? []);
-  return message === undefined ? { updating } : { updating: {}, failure: { generation, message } };
-}
-
-function runsSpec({ podRevision, process }: MemberRecord): boolean {
-  return podRevision !== undefined && podRevision.outdated === undefined && process.kind !== "stopping";
-}
-
-/** In that case, no revision could serve. */
-function lacksNodeOrDisk(record: MemberRecord): boolean {
-  const isCordonedOff = record.nodeConflict?.cause === "cordoned" && record.process.kind === "pending";
-  return isCordonedOff || hostLossOf(record) !== undefined || diskLossOf(record) !== undefined;
-}
-
-/** A member that has served with the spec's revision can still fail the rollout, by a crash loop. */
-function failureOf(
-  record: MemberRecord,
-  sinceWallMs: number | null | undefined,
-  input: ProgressInput,
-): string | undefined {
-  const { component, observed, desired, now } = input;
-  const { name, process } = record;
-  const crashingMs = runsSpec(record) && process.kind === "exited" ? now - process.failingSinceMs : 0;
-  const elapsedMs = Math.max(crashingMs, observed.wallMs - (sinceWallMs ?? observed.wallMs));
-  const { progressDeadlineMs: deadlineMs } = desired;
-  if (deadlineMs === 0 || elapsedMs < deadlineMs || lacksNodeOrDisk(record) || isOpeningData(record, now))
-    return undefined;
-  if (process.kind === "running" ? !isPodUnready(process) : process.kind === "stopping") return undefined;
-  const { settings, outdated = "" } = input.lastGood(record) ?? {};
-  // The last store to get an image raises the feature level when it registers, and only PD can tell.
-  const isLevelUnknown = (observed.view?.ageMs ?? Infinity) > VIEW_FRESH_MS;
-  const changesImage = desired.image !== undefined && settings?.["image"] !== desired.image;
-  if (component === "store" && changesImage && isLevelUnknown) return undefined;
-  return `the change of ${outdated} is undone, because ${name} did not serve within ${seconds(deadlineMs)}: ${causeOf(record)}`;
-}
-
-/** The undo deletes the pod and its log, so the cause includes the process's last message. */
-function causeOf(record: MemberRecord): string {
-  const { process } = record;
-  if (process.kind === "running") return `${process.unreadySidecars ?? "its process"} is not ready`;
-  const message = process.kind === "exited" && process.message !== undefined ? ` (${process.message})` : "";
-  return whyPending(record) ?? `${describeProcessState(record)}${message}`;
 }

@@ -18,6 +18,8 @@ import { cannotReturn } from "./node-conflict.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";
+import { lacksNodeOrDisk } from "./rollout-failure.js";
+import { reportDelay } from "./soak.js";
 import { checkUpgradeFloor } from "./upgrade-floor.js";
 import { isRegistered, type RegisteredStore } from "./victim.js";
 
@@ -139,9 +141,11 @@ function evictAndRestart(
       isWaiting: context.stores.some(isProgressing),
     });
   }
+  if (record.restartDelay !== undefined) return reportDelay(name, record.restartDelay);
   const safety = `all other stores are serving and all ${view.regions.length} regions are fully replicated`;
   const hasOtherCandidate = context.stores.some(
-    (other) => other.record.name !== name && isServing(other) && other.pd?.evictLeadersMsLeft === 0,
+    (other) =>
+      other.record.name !== name && isServing(other) && other.pd?.evictLeadersMsLeft === 0 && !other.pd.isLowOnSpace,
   );
   const canTransferLeaders =
     hasOtherCandidate &&
@@ -193,21 +197,23 @@ function renew({ record, pd }: RegisteredStore): PlanPart {
 function reportStall({ record, health }: RegisteredStore, remaining: number, now: number): PlanPart {
   const { name } = record;
   const more = remaining === 0 ? "" : `; ${remaining} more stores are waiting for it`;
+  const change = record.servedRevision?.outdated;
+  const suspect = change === undefined ? "" : `it has not served with the change of ${change}: `;
+  const stalled = (why: string) =>
+    blocked(name, `rollout stalled: ${suspect}${why}${more}; revert or fix the settings`, { cause: "change" });
   switch (health.kind) {
     case "pending":
     case "down":
     case "silent":
       if (isRestarting(record, now)) return blocked(name, `it is restarting${more}`, { isWaiting: true });
-      return blocked(name, `rollout stalled: ${health.why}${more}; revert or fix the settings`);
+      if (lacksNodeOrDisk(record)) return blocked(name, `the rollout waits: ${health.why}${more}`, { isWaiting: true });
+      return stalled(health.why);
     case "live":
       return blocked(name, `its peers are catching up${more}`, { isWaiting: true });
     default:
       // Otherwise Stalled would clear for a moment with each restart of a crash loop.
       if (record.process.kind === "running" && isBroken(record, now))
-        return blocked(
-          name,
-          `rollout stalled: it has crashed, and is starting again${more}; revert or fix the settings`,
-        );
+        return stalled("it has crashed, and is starting again");
       return blocked(name, `it is starting with its new settings${more}`, { isWaiting: true });
   }
 }

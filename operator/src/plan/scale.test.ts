@@ -36,7 +36,7 @@ describe("plan of scaling", () => {
     const seen = (change: object) => observed({ stores, view: view({ stores: pdFour, regions: [], ...change }) });
     assert.notDeepEqual(actionsOf(seen({}), wanted({ storeReplicas: 3 })), []);
     assert.deepEqual(actionsOf(seen({ isPartial }), wanted({ storeReplicas: 3 })), []);
-    assert.match(blockedOf(seen({ isPartial }), wanted()), /not every key range has been reported/);
+    assert.match(blockedOf(seen({ isPartial }), wanted()), /no leader has reported some key ranges/);
   });
 
   it("adds the next store when the one before has registered", () => {

@@ -1,10 +1,17 @@
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
-import { isEmpty, isTransient, isMember, isServing, type Context, type ClassifiedStore } from "./store-health.js";
+import {
+  isConnecting,
+  isEmpty,
+  isTransient,
+  isMember,
+  isServing,
+  type Context,
+  type ClassifiedStore,
+} from "./store-health.js";
 import type { SpreadDecision } from "./spread.js";
 import { planDrains } from "./drains.js";
 import { assessEvicted } from "./evicted-stores.js";
 import { awaitsNode, isOverdue } from "./node-conflict.js";
-import { START_GRACE_MS } from "./member-state.js";
 import { deadStores, deleteUnregistered, protectUnknownStore } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 
@@ -98,7 +105,7 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   const unknown = members.filter(({ record }) => record.process.kind !== "running").map(protectUnknownStore);
   if (unknown.some((part) => part !== EMPTY_PLAN)) return joinParts(...unknown);
   const unsettled = members.filter(
-    (store) => store.pd === undefined || isTransient(store) || isConnecting(store, context),
+    (store) => store.pd === undefined || isTransient(store) || isConnecting(store, context.now),
   );
   if (unsettled.length > 0) {
     return wait(`a store drains when ${unsettled.map(({ record }) => record.name).join(", ")} is up`);
@@ -135,10 +142,4 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
     proof,
     undo: "raise stores.replicas: the drain is cancelled",
   });
-}
-
-/** A store registers before it opens its stream to PD. In between, it must not be taken for one that does not serve. */
-function isConnecting({ health, pd, record: { process } }: ClassifiedStore, { now }: Context): boolean {
-  const isNew = process.kind === "running" && now - process.sinceMs < START_GRACE_MS;
-  return isNew && health.kind === "live" && pd?.isConnected === false;
 }

@@ -21,6 +21,7 @@ export interface PlannedStatus {
   readonly conditions: readonly ConditionWithoutTime[];
   /** Stores that serve. Without PD, those that pass their readiness probe. */
   readonly replicas: number;
+  readonly wantedReplicas: number;
   readonly pd: NonNullable<RheaClusterStatus["pd"]> & {
     readonly members: number;
     readonly list: readonly PdMemberStatus[];
@@ -65,6 +66,7 @@ export function makeStatus(
     replicas: stores.filter(
       (store) => isMember(store) && (store.health.kind === "live" || isReadyWithoutPd(store, context)),
     ).length,
+    wantedReplicas: scaling.wanted,
     pd: {
       ready: view !== undefined,
       members: pds.filter(({ record }) => record.process.kind === "running").length,
@@ -126,6 +128,7 @@ function conditionInput(
     isDeleted: context.observed.guests?.isHostDeleted === true,
     hasView: view !== undefined,
     isPartial: view?.isPartial === true,
+    awaitsStores: view?.awaitsStores === true,
     regions,
     isPdHealthy: quorum === undefined ? undefined : quorum.healthy >= quorum.needed,
     isConverged:
@@ -140,6 +143,9 @@ function conditionInput(
     actions: part.actions,
     blocked: part.blocked,
     counts: [
+      ...(view?.awaitsStores === true && regions?.noQuorum !== 0
+        ? ["PD's new leader has yet to hear from stores"]
+        : []),
       view === undefined && !desired.suspend
         ? countsWithoutPd(context, wanted)
         : `${live} of ${wanted} stores serving${leaving > 0 ? `, ${leaving} leaving` : ""}`,

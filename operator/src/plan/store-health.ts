@@ -158,6 +158,12 @@ export function isTransient({ health, record }: ClassifiedStore): boolean {
   return process.kind === "stopped" || (process.kind === "exited" && process.failures <= 1);
 }
 
+/** A store registers before it opens its stream to PD. In between, it must not be taken for one that does not serve. */
+export function isConnecting({ health, pd, record: { process } }: ClassifiedStore, now: number): boolean {
+  const isNew = process.kind === "running" && now - process.sinceMs < START_GRACE_MS;
+  return isNew && health.kind === "live" && pd?.isConnected === false;
+}
+
 /** Whether the store must be drained: the user asked for it, or its volume is being deleted. */
 export function mustLeave({ wantsDrain, initialised, directory }: StoreRecord): boolean {
   return wantsDrain || (initialised && directory === "terminating");

@@ -1,6 +1,6 @@
 /** Conditions, of clusters and of Kubernetes' own objects. */
 import type { Condition } from "../api/index.js";
-import type { Plan } from "../plan/index.js";
+import { clip, type Plan } from "../plan/index.js";
 
 /** Whether the condition Ready is true. */
 export function isReady(
@@ -9,7 +9,10 @@ export function isReady(
   return status?.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True") === true;
 }
 
-/** Adds `lastTransitionTime`: that of `before` if the status is unchanged, else `now`. */
+/**
+ * Adds `lastTransitionTime`: that of `before` if the status is unchanged, else `now`. Every condition passes through
+ * here, so it also enforces the length of messages.
+ */
 export function withTimes(
   conditions: Plan["status"]["conditions"],
   before: readonly Condition[],
@@ -17,7 +20,7 @@ export function withTimes(
 ): readonly Condition[] {
   return conditions.map((condition) => {
     const same = before.find(({ type, status }) => type === condition.type && status === condition.status);
-    return { ...condition, lastTransitionTime: same?.lastTransitionTime ?? now };
+    return { ...condition, message: clip(condition.message), lastTransitionTime: same?.lastTransitionTime ?? now };
   });
 }
 

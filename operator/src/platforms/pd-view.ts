@@ -70,6 +70,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
     ...(info.restore?.backup === STANDBY_GATE ? { restoreGate: "standby" as const } : {}),
     ...(recordsLost === undefined ? {} : { recordsLost }),
     ...(isPartial ? { isPartial: true as const } : {}),
+    ...(info.awaitsStores ? { awaitsStores: true as const } : {}),
     members: info.members.map(({ memberId, name, leader, voter, healthy, silentMs }) => ({
       memberId,
       name,
@@ -129,13 +130,18 @@ function toStore(info: StoreInfo): PdStore {
     diskLost: info.diskLost,
     usedBytes: info.stats?.usedSize ?? 0,
     keptBytes: info.stats?.keptSize ?? 0,
-    ...(isLowOnSpace(info.stats) ? { isLowOnSpace: true } : {}),
+    ...toSpace(info),
     ...(info.slowCause === "" ? {} : { slowness: describeSlowCause(info.slowCause) }),
     evictLeadersMsLeft: info.evictLeadersMsLeft,
     drainOrigin: info.drainOrigin,
     labels: { ...info.store?.labels },
     ...toPressure(info),
   };
+}
+
+function toSpace({ stats }: StoreInfo): Pick<PdStore, "isLowOnSpace" | "space"> {
+  if (!stats || !isLowOnSpace(stats)) return {};
+  return { isLowOnSpace: true, space: { freeBytes: stats.available, reserveBytes: stats.reserveSize } };
 }
 
 function toPressure({ stats }: StoreInfo): Pick<PdStore, "pressure"> {

@@ -81,9 +81,10 @@ export { buildGatewayDeployment, buildGatewayServiceAccount } from "./gateway-de
 export {
   podInputOf,
   revisionOf,
-  rolloutAnnotation,
-  rolloutStateOf,
+  compareRevision,
+  readAnnotation,
   servedAnnotation,
   servedRevisionOf,
 } from "./revision.js";
 export { listOf, meets, type Requirement } from "./requirements.js";
+export { rolloutAnnotation, rolloutOf } from "./rollout-annotation.js";

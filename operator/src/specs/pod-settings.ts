@@ -2,6 +2,7 @@
  * Detects outdated pods. Each pod records the spec fields whose change needs a restart, in the annotation
  * `rheakv.io/intent`, much like a pod-template-hash.
  */
+import { isMap } from "@rhea/resources";
 import {
   asTexts,
   auditSettings,
@@ -92,8 +93,36 @@ export function describeDifference(
   };
   const changes = Object.entries({ ...unset, ...wanted })
     .filter(([key, value]) => (before[key] ?? "") !== value)
-    .map(([key, value]) => (key === "podTemplate" ? key : `${key} ${shown(before[key])} -> ${shown(value)}`));
+    .map(([key, value]) => describeChange(key, before[key] ?? "", value));
   return changes.length === 0 ? undefined : changes.join(", ");
+}
+
+/** Names what has changed inside the larger settings. The values in a podTemplate may be secret. */
+function describeChange(key: string, before: string, after: string): string {
+  if (key !== "podTemplate" && key !== "resources") return `${key} ${shown(before)} -> ${shown(after)}`;
+  const [old, next] = [leavesOf(before), leavesOf(after)];
+  const paths = [...new Set([...next.keys(), ...old.keys()])].filter((path) => old.get(path) !== next.get(path));
+  if (paths.length === 0) return key;
+  if (key === "resources")
+    return paths.map((path) => `${key}${path} ${shown(old.get(path))} -> ${shown(next.get(path))}`).join(", ");
+  const variables = new Set(paths.flatMap((path) => /\.env\.([^.]+)/.exec(path)?.[1] ?? []));
+  return variables.size === 0 ? key : `${key} (${[...variables].slice(0, 3).join(", ")})`;
+}
+
+/** The values in a JSON text by their paths. The items of a list go by their names. */
+function leavesOf(text: string): ReadonlyMap<string, string> {
+  const walk = (value: unknown, path: string): (readonly [string, string])[] =>
+    typeof value !== "object" || value === null
+      ? [[path, String(value)]]
+      : Object.entries(value).flatMap(([key, child]: [string, unknown]) => {
+          const name = Array.isArray(value) && isMap(child) ? child["name"] : undefined;
+          return walk(child, `${path}.${typeof name === "string" ? name : key}`);
+        });
+  try {
+    return new Map(walk(JSON.parse(text), ""));
+  } catch {
+    return new Map(); // unset, or a damaged annotation
+  }
 }
 
 /** Reads a pod's annotation; undefined if it is absent or no map of texts. */

@@ -85,7 +85,7 @@ describe("podTemplate", () => {
       [podSettings("a"), podSettings("b")],
       [podSettings("a"), none],
     ] as const)
-      assert.equal(describeDifference(made, "rhea:1", wanted), "podTemplate");
+      assert.equal(describeDifference(made, "rhea:1", wanted), "podTemplate (TOKEN)");
     assert.equal(describeDifference(none, "rhea:1", templated({}).podSettings), undefined);
   });
 

@@ -6,14 +6,8 @@ import { resolveCluster, type RheaCluster } from "../api/index.js";
 import { buildPdPod } from "./pd-pod.js";
 import { podSettingsOf } from "./pod-settings.js";
 import type { PodInput } from "./pod.js";
-import {
-  podInputOf,
-  revisionOf,
-  rolloutAnnotation,
-  rolloutStateOf,
-  servedAnnotation,
-  servedRevisionOf,
-} from "./revision.js";
+import { compareRevision, podInputOf, revisionOf, servedAnnotation, servedRevisionOf } from "./revision.js";
+import { rolloutAnnotation, rolloutOf } from "./rollout-annotation.js";
 import { buildStorePod } from "./store-pod.js";
 
 const cluster = { name: "demo", namespace: "ns", uid: "u", clusterId: 1 };
@@ -63,7 +57,13 @@ describe("a pod of an earlier revision", () => {
 
 describe("the annotations of a rollout", () => {
   const settings = podSettingsOf({ spec: FULL }, "store", "rhea:1");
-  const state = { updating: { a: 5, b: null }, failure: { generation: 2, message: "why" } };
+  const previous = compareRevision(revisionOf({ ...settings, image: "older" }, ["pull"])!, settings);
+  const state = {
+    updating: { a: 5, b: null },
+    baseline: { a: ["lowOnSpace" as const] },
+    trial: { previous, soakStartMs: 1, lastServedMs: 2, crashes: 1, members: { c: { exits: 3, isPinned: true } } },
+    failure: { message: "why", storesRevision: "abc" },
+  };
   const annotations = {
     ...rolloutAnnotation(state, settings),
     ...servedAnnotation(cluster, revisionOf(settings, [])!),
@@ -71,9 +71,33 @@ describe("the annotations of a rollout", () => {
 
   it("apply only to the same settings and the same RheaCluster", () => {
     const object = { metadata: { annotations } };
-    assert.deepEqual(rolloutStateOf(object, settings), state);
-    assert.deepEqual(rolloutStateOf(object, { ...settings, restartedAt: "now" }), { updating: {} });
+    assert.deepEqual(rolloutOf(object, settings).state, state);
+    assert.deepEqual(rolloutOf(object, { ...settings, restartedAt: "now" }).state, { updating: {} });
     assert.equal(servedRevisionOf(object, { ...cluster, uid: "recreated" }), undefined);
+  });
+
+  it("are read as 0.4.0 wrote them", () => {
+    const text = '{"revision":"609b04677e3478ba","updating":{"a":5},"failure":{"generation":2,"message":"why"}}';
+    const { state: read } = rolloutOf(
+      { metadata: { annotations: { "rheakv.io/rollout": text } } },
+      { image: "rhea:1", resources: "" },
+    );
+    assert.deepEqual(read, { updating: { a: 5 }, failure: { message: "why" } });
+  });
+
+  it("tell a mere restart, and a change of the nodes, from other changes", () => {
+    const differenceOf = (change: object) =>
+      compareRevision(revisionOf(settings, [])!, { ...settings, ...change }).difference;
+    const affinity = JSON.stringify({ spec: { affinity: { nodeAffinity: {} } } });
+    assert.deepEqual(
+      [
+        { restartedAt: "later" },
+        { restartedAt: "later", image: "other" },
+        { nodeSelector: '{"x":"y"}' },
+        { podTemplate: affinity },
+      ].map(differenceOf),
+      ["restart", undefined, "placement", "placement"],
+    );
   });
 
   it("are read without an error when they are damaged", () => {
@@ -86,7 +110,7 @@ describe("the annotations of a rollout", () => {
       const metadata = {
         annotations: Object.fromEntries(Object.entries(annotations).map(([key, text]) => [key, damage(text)])),
       };
-      assert.equal(typeof rolloutStateOf({ metadata }, settings).updating, "object");
+      assert.equal(typeof rolloutOf({ metadata }, settings).state.updating, "object");
       const revision = servedRevisionOf({ metadata }, cluster);
       if (revision !== undefined) assert.ok(podInputOf(revision, resolveCluster({ spec: BARE }, 1)).image);
     }

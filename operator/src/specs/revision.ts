@@ -1,18 +1,15 @@
-/** Builds pods from an earlier revision of the settings, and persists revisions and rollouts in annotations. */
-import { createHash } from "node:crypto";
+/** Builds pods from an earlier revision of the settings, and persists revisions in annotations. */
 import { isMap } from "@rhea/resources";
 import { resolveCluster, type DesiredCluster, type RheaClusterSpec } from "../api/index.js";
 import { defined } from "../defined.js";
 import type { KubeObject } from "../kube/index.js";
-import type { Revision, RolloutState } from "../plan/index.js";
+import type { Revision } from "../plan/index.js";
 import type { ClusterIdentity } from "./identity.js";
-import { parsePodSettings, type PodSettings } from "./pod-settings.js";
+import { describeDifference, parsePodSettings, templateOf, type PodSettings } from "./pod-settings.js";
 import type { PodInput } from "./pod.js";
 
 /** Annotation of data claims: the revision that the member last served with. */
 const SERVED_ANNOTATION = "rheakv.io/served-revision";
-/** Annotation of the headless Services: the component's rollout. */
-const ROLLOUT_ANNOTATION = "rheakv.io/rollout";
 
 /** What a pod of this revision is built from. Fields that restart no pod come from `desired`. */
 export function podInputOf(
@@ -92,43 +89,50 @@ export function revisionOf(recorded: PodSettings, pullSecrets: readonly string[]
 }
 
 export function servedAnnotation({ uid }: ClusterIdentity, revision: Revision): Record<string, string> {
-  const { settings, pullSecrets, featureLevel } = revision;
-  const sorted = Object.fromEntries(Object.entries(settings).sort(([a], [b]) => (a < b ? -1 : 1)));
-  return { [SERVED_ANNOTATION]: JSON.stringify({ uid, featureLevel, pullSecrets, settings: sorted }) };
+  return { [SERVED_ANNOTATION]: JSON.stringify({ uid, ...storedRevision(revision) }) };
 }
 
 /** Reads a claim's annotation. A cluster that adopts retained volumes starts with its own spec. */
 export function servedRevisionOf(claim: KubeObject | undefined, cluster: ClusterIdentity): Revision | undefined {
-  const { uid, featureLevel, pullSecrets, settings } = readAnnotation(claim, SERVED_ANNOTATION);
+  const stored = readAnnotation(claim, SERVED_ANNOTATION);
+  return stored["uid"] === cluster.uid ? parseRevision(stored) : undefined;
+}
+
+/** What is persisted of a revision, in a stable order. */
+export function storedRevision({ settings, pullSecrets, featureLevel }: Revision): object {
+  const sorted = Object.fromEntries(Object.entries(settings).sort(([a], [b]) => (a < b ? -1 : 1)));
+  return { featureLevel, pullSecrets, settings: sorted };
+}
+
+/** The inverse of `storedRevision`; undefined for anything else. */
+export function parseRevision(stored: unknown): Revision | undefined {
+  const { featureLevel, pullSecrets, settings } = isMap(stored) ? stored : {};
   const recorded = parsePodSettings(JSON.stringify(settings));
-  if (uid !== cluster.uid || recorded === undefined || !Array.isArray(pullSecrets)) return undefined;
+  if (recorded === undefined || !Array.isArray(pullSecrets)) return undefined;
   const revision = revisionOf(recorded, pullSecrets.map(String));
   return revision && { ...revision, ...(typeof featureLevel === "number" ? { featureLevel } : {}) };
 }
 
-/** It is always present, because an object is applied only if it lacks something. */
-export function rolloutAnnotation(state: RolloutState, wanted: PodSettings): Record<string, string> {
-  const isIdle = state.failure === undefined && Object.keys(state.updating).length === 0;
-  return { [ROLLOUT_ANNOTATION]: JSON.stringify(isIdle ? {} : { revision: hashOf(wanted), ...state }) };
+/** Adds how the spec's settings differ from a stored revision. */
+export function compareRevision(revision: Revision, wanted: PodSettings): Revision {
+  const { settings } = revision;
+  const outdated = describeDifference(settings, "", wanted);
+  if (outdated === undefined) return revision;
+  if (describeDifference({ ...settings, restartedAt: wanted["restartedAt"] ?? "" }, "", wanted) === undefined)
+    return { ...revision, outdated, difference: "restart" };
+  const isMoved = placementOf(settings) !== placementOf(wanted);
+  return { ...revision, outdated, ...(isMoved ? { difference: "placement" } : {}) };
 }
 
-/** Reads a Service's annotation. The state is empty if it is damaged, or that of other settings. */
-export function rolloutStateOf(service: KubeObject | undefined, wanted: PodSettings): RolloutState {
-  const { revision, updating, failure } = readAnnotation(service, ROLLOUT_ANNOTATION);
-  if (revision !== hashOf(wanted) || !isMap(updating)) return { updating: {} };
-  const times = Object.entries(updating).map(([name, ms]) => [name, typeof ms === "number" ? ms : null] as const);
-  const { generation, message } = isMap(failure) ? failure : {};
-  const hasFailed = typeof generation === "number" && typeof message === "string";
-  return { updating: Object.fromEntries(times), ...(hasFailed ? { failure: { generation, message } } : {}) };
+function placementOf(settings: PodSettings): string {
+  const spec: unknown = templateOf(settings).template.spec;
+  const { affinity, nodeSelector, tolerations } = isMap(spec) ? spec : {};
+  const { nodeSelector: selector = "", tolerations: tolerated = "" } = settings;
+  return JSON.stringify([selector, tolerated, affinity, nodeSelector, tolerations]);
 }
 
-/** Unset keys are left out, so that an operator which knows more of them does not repeat a failed rollout. */
-function hashOf(settings: PodSettings): string {
-  const entries = Object.entries(settings).filter(([, value]) => value !== "");
-  return createHash("sha256").update(JSON.stringify(entries.sort())).digest("hex").slice(0, 16);
-}
-
-function readAnnotation(object: KubeObject | undefined, key: string): Readonly<Record<string, unknown>> {
+/** Empty if the annotation is absent or damaged. */
+export function readAnnotation(object: KubeObject | undefined, key: string): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(object?.metadata?.annotations?.[key] ?? "{}");
     return isMap(value) ? value : {};

@@ -2,7 +2,7 @@
  * The operator's safety invariants. Its writes to the RheaCluster, pods and claims, and the PD calls in `#checkPdCall`,
  * are checked against the ground truth at that moment. Other writes are not checked.
  */
-import type { RheaClusterSpec } from "@rhea/operator";
+import type { RheaClusterSpec, RheaClusterStatus } from "@rhea/operator";
 import type { Pod } from "@rhea/operator/kube";
 import type { HistoryEntry } from "../kubernetes/api-server/api-server.js";
 import { isSame } from "../kubernetes/api-server/json.js";
@@ -22,6 +22,8 @@ const MAX_STALENESS_MS = 45_000;
  * on such a view is safe, because PD refuses an unsafe removal, and a drain waits for capacity.
  */
 const PD_STALENESS_MS = 10_000;
+
+const MAX_MESSAGE_LENGTH = 400;
 
 export class Invariants {
   readonly #sim: ClusterSimulation;
@@ -126,7 +128,8 @@ export class Invariants {
     switch (plural) {
       case "rheaclusters":
         if (type === "DELETED") return "deleted the RheaCluster";
-        return isSame(previous?.spec, object.spec) ? undefined : "wrote the spec of the RheaCluster";
+        if (!isSame(previous?.spec, object.spec)) return "wrote the spec of the RheaCluster";
+        return this.#checkStatus(object.status ?? {});
       case "persistentvolumeclaims":
         if (type === "ADDED" && groundTruth.hasLeft(name)) return `makes a new volume for ${name}, which has left PD`;
         if (type === "ADDED") return this.#checkGrowth(name);
@@ -142,6 +145,17 @@ export class Invariants {
       default:
         return undefined;
     }
+  }
+
+  /** A forced recovery can lose acknowledged writes, so it is never the advice while every group has its data. */
+  #checkStatus({ conditions = [], blocked = [] }: RheaClusterStatus): string | undefined {
+    const sim = this.#sim;
+    const long = conditions.find(({ message }) => message.length > MAX_MESSAGE_LENGTH);
+    if (long !== undefined) return `writes ${long.message.length} characters into ${long.type}: ${long.message}`;
+    const texts = [...conditions.map(({ message }) => message), ...blocked.map(({ reason }) => reason)];
+    const advice = texts.find((text) => /\brecover\b/.test(text));
+    const isIntact = () => sim.groundTruth.groups.every((group) => hasQuorum(group, (name) => sim.hasData(name)));
+    return advice !== undefined && isIntact() ? `advises a recovery of intact data: ${advice}` : undefined;
   }
 
   #checkGrowth(name: string): string | undefined {
@@ -178,6 +192,8 @@ export class Invariants {
         group.voters.some(({ length }) => length > 1) && hasQuorum(group, serves) && !hasQuorum(group, without),
     );
     this.#stopped.set(name, serving);
+    // A store that a change has left without space refuses writes anyway, until it is taken back.
+    if (serving.store?.engine.busyReasons().includes("disk_space") === true) return undefined;
     if (affected === undefined || this.#specs.some(({ suspend }) => suspend === true)) return undefined;
     return `stops ${name}, and ${describe(affected)} loses its quorum`;
   }

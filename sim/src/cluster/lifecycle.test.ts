@@ -280,7 +280,7 @@ describe("disks that are low on space @slow", function () {
       setFree(LOW, "store-2");
       await until(() => ready()?.reason === "DiskFull");
       assert.equal(ready()?.status, "False");
-      assert.match(ready()!.message, /low on \w+-store-0, \w+-store-2: .*raise stores.storage.size/);
+      assert.match(ready()!.message, /low on \w+-store-0, \w+-store-2 .* is free.*: .*raise stores.storage.size/);
       await assert.rejects(finish(kv.put("k", "w")), { code: "DISK_FULL" });
       await finish(kv.delete("k"));
       for (const pod of sim.pods)

@@ -27,3 +27,8 @@ export function memberOf(claim: string | undefined): string {
 
 /** The value of a setting with which a process exits at once. */
 export const BAD_VALUE = "lots";
+
+/** A store or PD member with this memory limit serves for a while, and is then killed. */
+export const LOW_MEMORY = "200Mi";
+/** A process with this variable serves for a while, and then exits. */
+export const CRASHES_LATER = "CRASHES_LATER";

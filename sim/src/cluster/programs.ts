@@ -7,10 +7,11 @@ import { startMember, type Pd } from "@rhea/pd";
 import { memberConfigOf, PD_CONFIG } from "@rhea/pd/env-node";
 import { openMemoryKv, startStore, STORE_CONFIG, type StoreEnvironment } from "@rhea/store";
 import type { SimRandom } from "@rhea/testkit";
-import type { Launch, Program } from "../kubernetes/nodes/container.js";
+import { OOM_KILLED, type Launch, type Program } from "../kubernetes/nodes/container.js";
+import { mainContainer } from "../kubernetes/nodes/sidecars.js";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
 import type { GroundTruth, ServingProcess } from "./ground-truth.js";
-import { IMAGES } from "./names.js";
+import { CRASHES_LATER, IMAGES, LOW_MEMORY } from "./names.js";
 
 /** Raft's tick in these simulations: they last minutes, and idle ticks are most of their cost. */
 export const TICK_MS = 250;
@@ -73,6 +74,9 @@ export function launchProgram(sim: ProgramContext, launch: Launch): Program {
     else if (launch.isLocked) exit(ERROR_CODES.LOCKED.exit);
     else main().catch(onFatal);
   });
+  const isShortOfMemory = mainContainer(pod)?.resources?.limits?.["memory"] === LOW_MEMORY;
+  if (isShortOfMemory || CRASHES_LATER in launch.variables)
+    machine.scheduler.setTimer(sim.random.between(15_000, 60_000), () => exit(isShortOfMemory ? OOM_KILLED : 1));
   return {
     isReady: () => serving !== undefined && state === "runs" && serving.pd?.readiness.isReady !== false,
     terminate() {

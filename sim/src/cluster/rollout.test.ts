@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import type { RheaClusterSpec } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
+import { OOM_KILLED } from "../kubernetes/nodes/container.js";
 import { LOCAL_CLASS, NETWORK_CLASS } from "../kubernetes/nodes/volumes.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
 import { createCluster } from "./testing/quiet-cluster.js";
-import { BAD_CHANGES, split } from "./user.js";
+import { BAD_CHANGES, LATE_FAILURES, SHORT_ROLLOUT, split } from "./user.js";
 
-async function readyCluster({ className = NETWORK_CLASS, pds = 3, stores = 3, deadline = 40 } = {}) {
+async function readyCluster({ className = NETWORK_CLASS, pds = 3, stores = 3, deadline = 40, rollout = {} } = {}) {
   const cluster = createCluster({ replicas: stores, storage: { className } });
   const { sim, status, until } = cluster;
   const pd = { replicas: pds, storage: { className } };
@@ -14,7 +15,7 @@ async function readyCluster({ className = NETWORK_CLASS, pds = 3, stores = 3, de
     ...sim.spec,
     image: IMAGES.first,
     pd,
-    rollout: { progressDeadlineSeconds: deadline },
+    rollout: { ...SHORT_ROLLOUT, progressDeadlineSeconds: deadline, ...rollout },
   } as RheaClusterSpec;
   await cluster.settle();
   const condition = (name: string) => status().conditions?.find(({ type }) => type === name);
@@ -33,6 +34,25 @@ async function readyCluster({ className = NETWORK_CLASS, pds = 3, stores = 3, de
         () =>
           condition("Stalled")?.reason === "RolloutFailed" && down().length === 0 && names().join() === before.join(),
       ),
+    /** Waits until the change is undone on all members, and returns Stalled's message. */
+    untilTakenBack: async () => {
+      const isChanged = (pod: object) => /200Mi|1024Gi|CRASHES_LATER|LEVELDB_CACHE/.test(JSON.stringify(pod));
+      await until(
+        () =>
+          condition("Stalled")?.reason === "RolloutFailed" &&
+          !sim.pods.some(isChanged) &&
+          /^3 of 3 stores serving; 3 of 3 PD .* 0 under-replicated/.test(condition("Ready")?.message ?? ""),
+      );
+      return condition("Stalled")?.message ?? "";
+    },
+    /** Collects the names of the pods that are created from now on. */
+    created: () => {
+      const pods: string[] = [];
+      sim.server.onChange(({ plural, type, object }) => {
+        if (plural === "pods" && type === "ADDED") pods.push(object.metadata.name);
+      });
+      return pods;
+    },
     preempt: async (name: string) => {
       const uid = uidOf(name);
       sim.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
@@ -71,7 +91,6 @@ describe("a bad change", function () {
       await preempt(["demo-pd-2", "demo-pd-1"].find((name) => sim.isAlive(name)) ?? "");
       await cluster.upgradeOperator(sim.defaultImage);
       assert.ok(down().length <= 1, down().join());
-      assert.notEqual(condition("Stalled")?.reason, "RolloutFailed");
       await cluster.untilUndone();
       assert.match(condition("Stalled")?.message ?? "", cause);
       assert.equal(condition("Ready")?.status, "False");
@@ -122,6 +141,57 @@ describe("a bad change", function () {
   });
 });
 
+describe("a change that starts, and then does harm", function () {
+  this.timeout(120_000);
+  const DEFAULTS = { deadline: 600, rollout: { soakSeconds: 60, undoWindowSeconds: 600 } };
+
+  for (const [change, cause] of [
+    ["hugeReserve", /RESERVE_BYTES\) is undone.* refuses writes.* 64.0 GiB is free and disk.reserveBytes is 1.0 TiB/],
+    ["lowMemory", /limits.memory default -> 200Mi is undone, because demo-store-0 ran out of memory/],
+    ["lowPdMemory", /^pd: .* is undone, because demo-pd-\d ran out of memory/],
+    ["lateCrash", /is undone, because demo-store-0 crashed, which makes 2 crashes/],
+  ] as const) {
+    it(`reaches only the first member by default: ${change} ${change === "hugeReserve" ? "@slow" : "@long"}`, async () => {
+      const { sim, edit, created, untilTakenBack } = await readyCluster(DEFAULTS);
+      const pods = created();
+      edit(LATE_FAILURES[change](sim.spec));
+      assert.match(await untilTakenBack(), cause);
+      assert.deepEqual(pods, [pods[0], pods[0]]);
+    });
+  }
+
+  it("is taken back from all members after the last one, and not repeated for an edit that changes no pod @slow", async () => {
+    const cluster = await readyCluster({ deadline: 600, rollout: { soakSeconds: 0, undoWindowSeconds: 600 } });
+    const { sim, edit, until, wait, condition, uids } = cluster;
+    edit({ stores: { ...sim.spec.stores, resources: { limits: { memory: "1Gi" } } } });
+    await wait(3_000);
+    await until(() => condition("Ready")?.status === "True");
+    await cluster.upgradeOperator(sim.defaultImage);
+    sim.kubelets.crash("demo-store-1", OOM_KILLED);
+    await until(() => !JSON.stringify(sim.pods).includes('"1Gi"') && sim.pods.length === 6);
+    assert.match(await cluster.untilTakenBack(), /demo-store-1 ran out of memory/);
+    const before = uids();
+    edit({ failover: { deadAfterSeconds: 25 } });
+    await wait(20_000);
+    assert.deepEqual([uids(), condition("Stalled")?.reason], [before, "RolloutFailed"]);
+  });
+
+  for (const [change, bad] of Object.entries({
+    crashing: BAD_CHANGES.crashingSetting,
+    full: LATE_FAILURES.hugeReserve,
+  }))
+    it(`is undone at once when another store loses its disk: ${change} @slow`, async () => {
+      const { sim, edit, until, loseDisk, untilTakenBack, created } = await readyCluster(DEFAULTS);
+      const pods = created();
+      edit(bad(sim.spec));
+      await until(() => pods.length > 0);
+      const lostMs = sim.queue.nowMs;
+      await loseDisk("demo-store-1");
+      assert.match(await untilTakenBack(), /^stores: the change of podTemplate .* because demo-store-0/);
+      assert.ok(sim.queue.nowMs - lostMs < 90_000);
+    });
+});
+
 describe("Blocked and Stalled @slow", function () {
   this.timeout(120_000);
 
@@ -151,7 +221,22 @@ describe("Blocked and Stalled @slow", function () {
     assert.deepEqual([...raised], []);
     assert.match(
       [...waits].join("\n"),
-      /^region \d+: its peer on demo-store-\d waits to be replaced: no store.*being added/m,
+      /^region.* the peer on demo-store-\d waits to be replaced: no store.*being added/m,
     );
+  });
+
+  it("name a lost node first, and once", async () => {
+    const { sim, wait, until, settle, alarms, condition } = await readyCluster();
+    while (sim.groundTruth.refresh().regions.size < 4) await wait(split(sim) === undefined ? 100 : 2_000);
+    await settle();
+    const raised = alarms();
+    const node = sim.server.find(RESOURCES.pods, keyOf("demo-store-0"))?.spec?.nodeName ?? "";
+    sim.hasCapacity = false;
+    sim.machines.lose(node);
+    sim.kubelets.powerOff(node);
+    await until(() => condition("Stalled")?.status === "True");
+    await wait(30_000);
+    for (const message of raised)
+      assert.match(message, new RegExp(`^${node} is not ready: 4 regions lack a replica, .* add a node( \\(.*\\))?$`));
   });
 });

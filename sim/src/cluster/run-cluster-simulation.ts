@@ -17,7 +17,7 @@ import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { RESTRICTIONS, liftRestrictions, unexplainedWait } from "./restrictions.js";
 import { differences, normalizedObjects } from "./settled.js";
 import { spreadViolation, watchMoves } from "./spread.js";
-import { randomSpec, endWaits, leastStores, split, userActions } from "./user.js";
+import { SHORT_ROLLOUT, randomSpec, endWaits, leastStores, retryRollout, split, userActions } from "./user.js";
 import { PD, ClusterSimulation } from "./simulation.js";
 
 /** Virtual time in which a new cluster must be ready, and a damaged one healthy again. */
@@ -74,7 +74,7 @@ const COMMON: Partial<Record<ClusterScenario, readonly string[]>> = {
   ],
   learners: ["scale", "upgrade", "revert", "volumeLost", "nodeRemoved", "storeMarked"],
   restrictions: [...Object.keys(RESTRICTIONS), "scale", "upgrade"],
-  rollouts: ["upgrade", "revert", "scale", "badChange", "podDeleted"],
+  rollouts: ["upgrade", "revert", "scale", "badChange", "lateFailure", "podDeleted"],
   losses: ["volumeLost", "volumeWiped", "claimDeleted", "nodeRemoved"],
 };
 
@@ -234,13 +234,15 @@ async function injectFaults(run: ClusterRun, scenario: ClusterScenario): Promise
     await wait(run, random.between(0, maxIntervalMs));
   }
   sim.heal();
+  queue.plan(60_000, () => retryRollout(sim));
   if (scenario === "restrictions") await awaitReadyOrStalled(run);
   queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(sim));
   const replicas = leastStores(first) + random.int(3);
+  const { resources: _resources, ...pd } = sim.spec.pd ?? {};
   const other: RheaClusterSpec = {
     ...first,
     image: random.pick([IMAGES.first, IMAGES.next]),
-    pd: sim.spec.pd ?? {},
+    pd,
     stores: { ...first.stores, replicas },
   };
   sim.spec = random.chance(0.5) ? first : other;
@@ -250,9 +252,10 @@ async function injectFaults(run: ClusterRun, scenario: ClusterScenario): Promise
 /** With only the restrictions left, the cluster must stay Ready, or Stalled with the cause. Then they are lifted. */
 async function awaitReadyOrStalled({ sim, until }: ClusterRun): Promise<void> {
   const { queue } = sim;
-  const { mode: _mode, suspend: _suspend, rollout: _rollout, ...spec } = sim.spec;
-  const { podTemplate: _template, ...stores } = spec.stores;
-  sim.spec = { ...spec, stores, image: IMAGES.next };
+  const { mode: _mode, suspend: _suspend, ...spec } = sim.spec;
+  const { podTemplate: _template, resources: _ofStores, ...stores } = spec.stores;
+  const { resources: _ofPd, ...pd } = spec.pd ?? {};
+  sim.spec = { ...spec, stores, pd, rollout: SHORT_ROLLOUT, image: IMAGES.next };
   queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(sim));
   let unexplainedMs = queue.nowMs;
   await until(SETTLE_MS, "neither Ready nor Stalled with the cause", () => {

@@ -1,14 +1,16 @@
 /** Simulated users: they edit and revert specs, tamper with the operator's objects, and send admin requests to PD. */
-import type { RheaClusterSpec } from "@rhea/operator";
+import type { RheaClusterSpec, RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
 import { NETWORK_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
 import { randomKey } from "../world/clients.js";
 import type { Fault } from "./faults.js";
-import { BAD_VALUE, IMAGES, keyOf, KUBECTL } from "./names.js";
+import { BAD_VALUE, CLUSTER, CRASHES_LATER, IMAGES, keyOf, KUBECTL, LOW_MEMORY } from "./names.js";
 import { TICK_MS } from "./programs.js";
 import type { ClusterSimulation } from "./simulation.js";
 
 const MAX_REGIONS = 8;
+/** The defaults would make every simulation last minutes longer. */
+export const SHORT_ROLLOUT = { soakSeconds: 5, undoWindowSeconds: 20 };
 
 /**
  * Draws the spec that the simulation begins with. `fiveRatio`: chance that its regions survive the loss of two stores
@@ -36,6 +38,7 @@ export function randomSpec(
       deadAfterSeconds: random.between(20, 60),
       maxReplacements: 1 + random.int(regionReplicas === 5 ? 1 : 3),
     },
+    rollout: SHORT_ROLLOUT,
     config: { raft: { tickMs: TICK_MS } },
     tls: { enabled: false },
     ...(random.chance(0.5) ? {} : { deletionPolicy: random.chance(0.5) ? "Retain" : "Delete" }),
@@ -88,6 +91,16 @@ export const BAD_CHANGES = {
   }),
 } satisfies Record<string, (spec: RheaClusterSpec) => object>;
 
+/** Edits with which every pod becomes ready, and then does harm. */
+export const LATE_FAILURES = {
+  hugeReserve: withStorePods({
+    containers: [{ name: "store", env: [{ name: "RHEA_DISK_RESERVE_BYTES", value: "1024Gi" }] }],
+  }),
+  lowMemory: ({ stores }): object => ({ stores: { ...stores, resources: { limits: { memory: LOW_MEMORY } } } }),
+  lowPdMemory: ({ pd }): object => ({ pd: { ...pd, resources: { limits: { memory: LOW_MEMORY } } } }),
+  lateCrash: withStorePods({ containers: [{ name: "store", env: [{ name: CRASHES_LATER, value: "yes" }] }] }),
+} satisfies Record<string, (spec: RheaClusterSpec) => object>;
+
 /** By name; a report counts them. `first`: the spec that the simulation began with. */
 export function userActions(first: RheaClusterSpec): Readonly<Record<string, Fault>> {
   return {
@@ -104,9 +117,13 @@ export function userActions(first: RheaClusterSpec): Readonly<Record<string, Fau
     upgrade: edit(() => ({ image: IMAGES.next })),
     badChange: edit((spec, { random }) => ({
       ...random.pick([...Object.values(BAD_CHANGES), () => ({ image: IMAGES.broken })])(spec),
-      rollout: { progressDeadlineSeconds: random.pick([0, 10, 30]) },
+      rollout: { ...first.rollout, progressDeadlineSeconds: random.pick([0, 10, 30]) },
     })),
-    revert: edit(() => ({ suspend: undefined, mode: undefined, rollout: undefined, ...first })),
+    lateFailure: edit((spec, { random }) => ({
+      ...random.pick(Object.values(LATE_FAILURES))(spec),
+      rollout: { soakSeconds: random.pick([0, 5, 30]), undoWindowSeconds: 90 },
+    })),
+    revert: edit(() => ({ suspend: undefined, mode: undefined, ...first })),
     autoscale: edit((spec, { random }) => {
       const autoscale = {
         minReplicas: leastStores(spec),
@@ -191,4 +208,25 @@ export function endWaits(sim: ClusterSimulation): void {
     sim.trace(`-- end-wait: store ${storeId}`);
     sim.admin.endStoreWait(registered.address ?? "", storeId).catch((error: unknown) => sim.violation(String(error)));
   }
+}
+
+/**
+ * What the status asks of an administrator whose good change was undone, as when faults have killed its pods: try
+ * again. The annotation is removed afterwards, so that the objects end as they would have without it.
+ */
+export function retryRollout(sim: ClusterSimulation): void {
+  const { server, queue } = sim;
+  const { status, metadata } = server.find(RESOURCES.rheaClusters, CLUSTER) ?? {};
+  const { conditions = [], observedGeneration } = (status ?? {}) as RheaClusterStatus;
+  const annotate = (value: string | null) =>
+    server.amend(RESOURCES.rheaClusters, CLUSTER, KUBECTL.manager, () => ({
+      metadata: { annotations: { "rheakv.io/restarted-at": value } },
+    }));
+  if (observedGeneration === metadata?.generation && conditions.some(({ reason }) => reason === "RolloutFailed")) {
+    sim.count("rolloutRetried");
+    sim.trace("-- the rollout is tried again");
+    annotate("now");
+    queue.plan(3_000, () => annotate(null));
+  }
+  queue.plan(60_000, () => retryRollout(sim));
 }

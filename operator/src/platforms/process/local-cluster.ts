@@ -2,6 +2,7 @@
 import { dirname, resolve } from "node:path";
 import { InvariantError, RheaError, writeError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
+import { describeBlocked } from "@rhea/resources";
 import {
   fieldsWithoutLocalEffect,
   resolveLocalCluster,
@@ -9,7 +10,7 @@ import {
   type DesiredCluster,
   type RheaCluster,
 } from "../../api/index.js";
-import { describeBlocked, describeStep, plan, type Plan } from "../../plan/index.js";
+import { describeStep, plan, type Plan } from "../../plan/index.js";
 import { isDiskFull, isReady } from "../conditions.js";
 import { createWakeup } from "./wakeup.js";
 import { LocalBackups } from "./backups/local-backups.js";

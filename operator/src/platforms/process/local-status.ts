@@ -1,6 +1,7 @@
 /** Builds a local cluster's status from the plan and the state of its processes. */
+import { describeBlocked } from "@rhea/resources";
 import type { Condition, StoreStatus } from "../../api/index.js";
-import { describeBlocked, type Plan, type ProcessState } from "../../plan/index.js";
+import type { Plan, ProcessState } from "../../plan/index.js";
 import { isReady, withTimes } from "../conditions.js";
 import type { Layout } from "./layout.js";
 import { addressOf } from "./data-files.js";

@@ -9,6 +9,7 @@ const STATUS: LocalStatus = {
   isReady: false,
   cluster: {
     observedGeneration: 1,
+    wantedReplicas: 3,
     replicas: 1,
     pd: { ready: true, members: 1, list: [] },
     stores: [],

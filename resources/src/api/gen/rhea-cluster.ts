@@ -257,8 +257,12 @@ export interface FailoverSpec {
 
 /** RolloutSpec controls rolling restarts. */
 export interface RolloutSpec {
-  /** Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. 0 disables the deadline. Defaults to 600. */
+  /** Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. With 0, no change is ever undone, for any cause. Defaults to 600. */
   readonly progressDeadlineSeconds?: number;
+  /** Seconds for which the first store, and the first PD member, must serve with a change before the next one gets it. A crash of a changed member starts the time again. Defaults to 60. */
+  readonly soakSeconds?: number;
+  /** Seconds after the last member has got a change during which it is still undone, if a member runs out of memory or members crash twice. Defaults to 600. */
+  readonly undoWindowSeconds?: number;
 }
 
 /** AuditSpec configures the audit log. A change triggers a rolling restart. */
@@ -947,6 +951,8 @@ export interface RheaClusterStatus {
   readonly conditions?: readonly Condition[];
   /** Number of serving stores, excluding those being removed. */
   readonly replicas?: number;
+  /** Number of stores that the spec or the autoscaler asks for. */
+  readonly wantedReplicas?: number;
   /** Label selector for the store pods, used by the scale subresource. */
   readonly selector?: string;
   /** Cluster ID shared by all processes. Generated when the cluster is created and stored with its volumes. */
@@ -2847,7 +2853,21 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "object",
           "properties": {
             "progressDeadlineSeconds": {
-              "description": "Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. 0 disables the deadline. Defaults to 600.",
+              "description": "Seconds within which a store or PD member must serve with a changed image or settings. Otherwise it returns to those that it last served with, and the cluster is Stalled. A process that runs but is not ready may be replaying its log, so it gets 30 minutes, after which it counts as hung and may be restarted. With 0, no change is ever undone, for any cause. Defaults to 600.",
+              "type": "integer",
+              "format": "int32",
+              "minimum": 0,
+              "maximum": 86400
+            },
+            "soakSeconds": {
+              "description": "Seconds for which the first store, and the first PD member, must serve with a change before the next one gets it. A crash of a changed member starts the time again. Defaults to 60.",
+              "type": "integer",
+              "format": "int32",
+              "minimum": 0,
+              "maximum": 86400
+            },
+            "undoWindowSeconds": {
+              "description": "Seconds after the last member has got a change during which it is still undone, if a member runs out of memory or members crash twice. Defaults to 600.",
               "type": "integer",
               "format": "int32",
               "minimum": 0,
@@ -4841,6 +4861,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
         },
         "replicas": {
           "description": "Number of serving stores, excluding those being removed.",
+          "type": "integer",
+          "format": "int32"
+        },
+        "wantedReplicas": {
+          "description": "Number of stores that the spec or the autoscaler asks for.",
           "type": "integer",
           "format": "int32"
         },

@@ -10,6 +10,9 @@ import { addressOf, type PodNetwork } from "./pod-network.js";
 import { mainContainer } from "./sidecars.js";
 import type { Volume } from "./volumes.js";
 
+/** In place of an exit code: the kernel has killed the process for lack of memory. */
+export const OOM_KILLED = -1;
+
 /** What a program is started with. */
 export interface Launch {
   readonly pod: Pod;

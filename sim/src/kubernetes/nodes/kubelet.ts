@@ -10,7 +10,7 @@
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { ApiServer } from "../api-server/api-server.js";
 import { timestampOf } from "../timestamp.js";
-import { startContainer, type Container, type ContainerOptions } from "./container.js";
+import { OOM_KILLED, startContainer, type Container, type ContainerOptions } from "./container.js";
 import type { Machines } from "./machines.js";
 import { addressOf } from "./pod-network.js";
 import { containerStatuses, mainContainer } from "./sidecars.js";
@@ -322,15 +322,15 @@ export class Kubelets {
               imageID: container?.image ?? "",
               ready: run.isReady,
               started: isRunning,
-              restartCount: run.restarts,
+              // A restart counts once the next run has begun.
+              restartCount: isRunning ? run.restarts : Math.max(0, run.restarts - 1),
               state: isRunning ? { running: { startedAt: timestampOf(run.startedAtMs) } } : { waiting },
               lastState:
                 run.lastExit === undefined
                   ? {}
                   : {
                       terminated: {
-                        exitCode: run.lastExit.code,
-                        reason: run.lastExit.code === 0 ? "Completed" : "Error",
+                        ...describeExit(run.lastExit.code),
                         startedAt: timestampOf(Math.min(run.startedAtMs, run.lastExit.atMs)),
                         finishedAt: timestampOf(run.lastExit.atMs),
                       },
@@ -342,4 +342,9 @@ export class Kubelets {
       };
     });
   }
+}
+
+function describeExit(code: number): { readonly exitCode: number; readonly reason: string } {
+  if (code === OOM_KILLED) return { exitCode: 137, reason: "OOMKilled" };
+  return { exitCode: code, reason: code === 0 ? "Completed" : code === 255 ? "Unknown" : "Error" };
 }

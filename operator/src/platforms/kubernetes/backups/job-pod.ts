@@ -8,7 +8,7 @@
  */
 import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";
-import { secretsOf } from "../../../api/index.js";
+import { secretsOf, type BackupSpec } from "../../../api/index.js";
 import { describeFailure, parseResult, secretProblem, type Job, type JobState } from "../../../backup/index.js";
 import { RESOURCES, rheaContainerStatus, type ObjectMeta, type Pod } from "../../../kube/index.js";
 import {
@@ -147,17 +147,30 @@ async function requireValid({ deps }: JobContext, pod: Pod): Promise<void> {
 }
 
 /** The user's Secrets lack the operator's labels, so no cache has them. */
-async function wantedPod({ deps, objects }: JobContext, name: string, job: Job): Promise<Pod> {
-  const { identity: cluster, desired, object } = objects;
+async function readSecrets(
+  { deps, objects }: JobContext,
+  location: Job["location"],
+): Promise<Map<string, Record<string, string>>> {
   const secrets = new Map<string, Record<string, string>>();
-  for (const each of secretsOf(job.location)) {
-    const secret = await deps.kube.find(
-      RESOURCES.secrets,
-      { namespace: cluster.namespace, name: each.name },
-      { timeoutMs: READ_TIMEOUT_MS },
-    );
-    if (secret !== undefined) secrets.set(each.name, secretTexts(secret));
+  for (const { name } of secretsOf(location)) {
+    const key = { namespace: objects.identity.namespace, name };
+    const secret = await deps.kube.find(RESOURCES.secrets, key, { timeoutMs: READ_TIMEOUT_MS });
+    if (secret !== undefined) secrets.set(name, secretTexts(secret));
   }
+  return secrets;
+}
+
+/** Changes with the backup's settings, the contents of their Secrets, and `kubectl rhea restart`. */
+export async function inputsHashOf(context: JobContext, backup: BackupSpec): Promise<string> {
+  const { identity, object } = context.objects;
+  const restartedAt = object.metadata?.annotations?.[RESTARTED_AT_ANNOTATION];
+  return hashOf([identity.uid, backup, restartedAt, [...(await readSecrets(context, backup.destination))]]);
+}
+
+async function wantedPod(context: JobContext, name: string, job: Job): Promise<Pod> {
+  const { objects } = context;
+  const { identity: cluster, desired, object } = objects;
+  const secrets = await readSecrets(context, job.location);
   const problem = secretProblem(job.location, secrets);
   if (problem !== undefined) throw new RheaError("INVALID_CONFIG", problem);
   // A new image reaches these pods last, so that one that cannot start does not stop the backups.

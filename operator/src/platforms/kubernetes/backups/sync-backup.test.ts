@@ -13,6 +13,7 @@ import { createPlatformMetrics } from "../metrics.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { isSubset } from "../subset.js";
 import { containerWith, jobPodStatus, makeFixture, metadataOf } from "../testing/platform-fixture.js";
+import { withUndoneAgent } from "./agent-settings.js";
 import { syncBackup } from "./sync-backup.js";
 
 const backup = { destination: { s3: { url: "s3://b/demo", credentialsSecret: "bucket" } } };
@@ -51,7 +52,9 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
     const objects = api.objects();
     const plan = {
       mode: objects.desired.mode,
-      status: { conditions: [...status.conditions, { type: "Stalled", status: "False" }] },
+      status: {
+        conditions: [...status.conditions, { type: "Stalled", status: "False" }, { type: "Available", status: "True" }],
+      },
     };
     const observed = {
       view: environment.hasView
@@ -74,7 +77,7 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
       writer: api.writer,
     } as unknown as ReconcileContext;
     const outcome = await syncBackup(input);
-    const { conditions } = withBackupConditions(input.plan, outcome.conditions).status;
+    const { conditions } = withUndoneAgent(withBackupConditions(input.plan, outcome.conditions), outcome.undone).status;
     api.edit(CLUSTERS, "demo", { status: { conditions, backup: outcome.status, standby: null } });
     if (outcome.standby) api.edit(CLUSTERS, "demo", { status: { standby: outcome.standby } });
     return conditions.map((each) => `${each.type}=${each.status} ${each.reason}: ${each.message}`).join("\n");
@@ -101,6 +104,52 @@ describe("a fixed source in spec.restoreFrom", () => {
       assert.match(args(), new RegExp(`--from=${(isHere ? backup.destination : elsewhere).s3.url} .*--id=p1`));
       assert.doesNotMatch(args(), /--bootstrap/);
     });
+});
+
+describe("a change of spec.backup", () => {
+  const ARCHIVING = { completedRounds: 1, latestRestorableTime: TIME };
+
+  /** Changes the endpoint of a healthy agent, and starts its successor. */
+  async function change() {
+    const fixture = setUp({ backup });
+    const { api, environment, reconcile } = fixture;
+    api.put(RESOURCES.services, { metadata: metadataOf("demo-stores") });
+    const run = async (report: object, ms = 0) => {
+      environment.report = {};
+      await reconcile();
+      await reconcile();
+      api.edit(RESOURCES.pods, "demo-backup", jobPodStatus());
+      Object.assign(environment, { report, nowMs: environment.nowMs + 5_000 });
+      await reconcile();
+      environment.nowMs += ms;
+      return reconcile();
+    };
+    await run(ARCHIVING);
+    api.edit(CLUSTERS, "demo", { spec: { backup: { destination: { s3: { endpoint: "http://127.0.0.1:1" } } } } });
+    const isChanged = () => JSON.stringify(api.get(RESOURCES.pods, "demo-backup")?.spec).includes("127.0.0.1:1");
+    return { ...fixture, run, isChanged };
+  }
+
+  it("is undone if the agent fails before it has archived, and tried again later", async () => {
+    const { run, isChanged, events, environment } = await change();
+    await run({ error: "connection refused" }, 30_000);
+    assert.deepEqual(events, ["BackupFailed"]);
+    const conditions = await run(ARCHIVING);
+    assert.match(conditions, /Stalled=True RolloutFailed: backup: .* is undone.*connection refused/);
+    assert.match(conditions, /BackupHealthy=True/);
+    assert.equal(isChanged(), false);
+    environment.nowMs += 600_000;
+    assert.match(await run(ARCHIVING), /Stalled=False/);
+    assert.equal(isChanged(), true);
+  });
+
+  it("stays through a long first backup, and through failures after it", async () => {
+    const { run, isChanged } = await change();
+    await run({ completedRounds: 0 }, 3_600_000);
+    await run(ARCHIVING);
+    assert.match(await run({ error: "connection refused" }, 60_000), /Stalled=False/);
+    assert.equal(isChanged(), true);
+  });
 });
 
 describe("spec.backup", () => {

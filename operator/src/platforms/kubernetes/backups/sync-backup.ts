@@ -6,16 +6,19 @@
  * `open` or `standby`, so that a half-restored cluster is never archived. While it is `unknown`, neither starts.
  */
 import { RheaError, joinAddress } from "@rhea/common";
-import type { ClusterBackupStatus, StandbyStatus } from "../../../api/index.js";
+import type { BackupSpec, ClusterBackupStatus, StandbyStatus } from "../../../api/index.js";
 import {
+  STALLED_REASONS,
   agentJob,
   backupHealth,
   clusterRestoreJob,
+  describeUndoneAgent,
   followsBackups,
   gateOf,
   isRoleSettled,
   parseAgentReport,
   restoredCondition,
+  settingsOf,
   standbyHealth,
   type AgentReport,
   type BackupCondition,
@@ -23,13 +26,15 @@ import {
   type JobState,
 } from "../../../backup/index.js";
 import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
+import type { Blocked } from "../../../plan/index.js";
 import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
-import { recordRoleEvent } from "../status/events.js";
+import { recordBackupEvent, recordRoleEvent } from "../status/events.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { isRheaReady } from "../observe/readiness.js";
 import { attempt } from "../execute/writer.js";
+import { beginAgentRollout, endAgentRollout } from "./agent-settings.js";
 import { findJobPod, jobStateOf, ensureJobPod, agentPodName, restorePodName } from "./job-pod.js";
 import { trackLastPoint } from "./last-point.js";
 
@@ -43,6 +48,8 @@ export interface BackupOutcome {
   readonly conditions: readonly (BackupCondition | undefined)[];
   readonly status?: ClusterBackupStatus;
   readonly standby?: StandbyStatus | undefined;
+  /** Present if a change of `spec.backup` has failed. */
+  readonly undone?: Blocked | undefined;
 }
 
 /** Reconciles the restore pod and the backup agent. In the Plan and Paused modes it only observes them. */
@@ -52,12 +59,16 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   const { spec, status: live } = objects.object;
   const gate = gateOf(spec, live?.conditions, observed.view);
   const restored = restoredCondition(spec, gate, await syncRestore(context, gate), live?.conditions, observed.view);
+  if (restored !== undefined && STALLED_REASONS.includes(restored.reason)) recordBackupEvent(context, restored);
   const name = agentPodName(identity);
-  const agent = await syncAgent(context, name, gate);
+  const rollout = await beginAgentRollout(context, gate);
+  const backup = spec.backup && settingsOf(rollout, spec.backup);
+  const agent = await syncAgent(context, name, gate, backup);
   const policy = deps.caches.networkpolicies.store.get(objectKey(buildBackupNetworkPolicy(identity)));
   if (policy !== undefined && !desired.networkPolicy.isEnabled && context.plan.mode === "Reconcile")
     await attempt(name, () => writer.remove(RESOURCES.networkPolicies, policy));
   const polled = agent.kind === "running" ? await pollAgent(context, findJobPod(context, name)) : undefined;
+  const reason = describeUndoneAgent(await endAgentRollout(context, rollout, { gate, agent, report: polled?.report }));
   const isArchiving = spec.backup !== undefined && !followsBackups(gate);
   const lastPoint = isArchiving ? trackLastPoint(context, agent, polled?.report) : undefined;
   // This pod has the spec's settings, so the agent that has replaced it is a former pod's. The next pod starts later.
@@ -68,12 +79,12 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   const standby = standbyHealth({ ...current, report: polled?.published, wallMs: polled?.publishedWallMs ?? wallMs });
   deps.metrics?.recordStandby(identity, desired.suspend ? undefined : standbyHealth(current));
   recordRoleEvent(context, standby);
-  if (spec.backup === undefined) {
+  if (backup === undefined) {
     deps.metrics?.recordBackup(identity, undefined);
     return { conditions: [restored, standby?.condition], standby: standby?.status };
   }
   const input = {
-    location: spec.backup.destination,
+    location: backup.destination,
     gate,
     isSuspended: desired.suspend,
     lastPoint: gate === "open" ? lastPoint : undefined,
@@ -88,7 +99,9 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
       : backupHealth({ ...input, report: polled?.report }),
   );
   const { status, condition } = backupHealth({ ...input, report: polled?.published });
-  return { conditions: [restored, condition, standby?.condition], status, standby: standby?.status };
+  recordBackupEvent(context, condition);
+  const undone = reason === undefined ? undefined : ({ object: "backup", reason, cause: "undoneChange" } as const);
+  return { conditions: [restored, condition, standby?.condition], status, standby: standby?.status, undone };
 }
 
 async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobState> {
@@ -114,9 +127,9 @@ function canStartRestore({ objects, plan }: ReconcileContext): boolean {
   return isReady(plan.status) || (objects.object.spec.restoreFrom === undefined && isAvailable);
 }
 
-async function syncAgent(context: ReconcileContext, name: string, gate: Gate): Promise<JobState> {
+async function syncAgent(context: ReconcileContext, name: string, gate: Gate, backup?: BackupSpec): Promise<JobState> {
   const { object, desired, pods } = context.objects;
-  const { backup, standby } = object.spec;
+  const { standby } = object.spec;
   const pod = findJobPod(context, name);
   if (context.plan.mode !== "Reconcile") return jobStateOf(pod);
   // Only the agent can finish a switchover, so behind its gate it outlives even spec.backup.

@@ -281,10 +281,29 @@ function outcome(plan: CertificatePlan, { identity, desired: { tls } }: ClusterO
   const { caExpiresMs, nextExpiryMs, phase, blocked: reason, isStalled } = plan;
   const object = caSecretName(identity);
   const blocked: Blocked[] = reason === undefined ? [] : [isStalled ? notIssued(object, reason) : { object, reason }];
+  if (plan.expired.length > 0) blocked.push(reportExpired(plan));
   const invalid = tls.additionalCas === undefined ? undefined : checkAdditionalCas(tls.additionalCas);
   if (invalid !== undefined) {
     const problem = { object: "tls.additionalCAs", reason: `it ${invalid}; only its intact CAs are trusted` };
     blocked.push({ ...problem, isRefusedWrite: true, conditionReason: "InvalidCA" });
   }
   return { state: { caExpiresMs, nextExpiryMs, rotation: ROTATIONS[phase] }, blocked };
+}
+
+/** The operator replaces a certificate at once if it can, so the cause is the issuer, a CA or the mode. */
+function reportExpired({ expired: [first = "", ...others], phase, blocked }: CertificatePlan): Blocked {
+  const what =
+    others.length === 0 ? `that of ${first} has` : `those of ${first} and ${others.length} more Secrets have`;
+  const step =
+    phase === "distributing"
+      ? "wait until the new CA has been distributed"
+      : "check the issuer, and that spec.mode is Reconcile";
+  const reason = `${what} expired, so new connections fail; ${blocked ?? step}`;
+  return {
+    object: "certificates",
+    reason,
+    cause: "certificate",
+    isRefusedWrite: true,
+    conditionReason: "CertificateExpired",
+  };
 }

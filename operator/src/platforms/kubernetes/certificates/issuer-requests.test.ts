@@ -327,6 +327,17 @@ describe("tls.issuerRef @slow", function () {
     assert.match(leaf().issuer, /second/);
   });
 
+  it("names expired certificates, and then uses a new CA without waiting for its distribution", async () => {
+    const { sync, steps, leaf, issuer } = await makeCluster({ validMs: 30 * MINUTE_MS });
+    await steps(2);
+    const expired = (await sync(31 * MINUTE_MS)).blocked.find(({ cause }) => cause === "certificate");
+    assert.equal(expired?.conditionReason, "CertificateExpired");
+    assert.match(expired.reason, new RegExp(`${STORE} and 1 more Secrets have expired`));
+    issuer.ca = await newCa("second");
+    assert.equal(await steps(4), "");
+    assert.match(leaf().issuer, /second/);
+  });
+
   it("says that a lost Secret waits for a new CA to be distributed", async () => {
     const { fixture, sync, steps, issuer } = await makeCluster();
     await steps(2);

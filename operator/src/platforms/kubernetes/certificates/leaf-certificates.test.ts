@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
+import { MIN_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import { createCa, issue } from "../../../certificates/index.js";
 import type { ProcessState } from "../../../plan/index.js";
@@ -8,17 +9,18 @@ import { desiredLeaves } from "./leaf-certificates.js";
 import { makeFixture } from "../testing/platform-fixture.js";
 
 describe("wanted certificates", () => {
-  it("omit a user's first one while a rollout is held", () => {
+  it("omit a user's first one during a rollout only if a member may not know users", () => {
     const objects = makeFixture({ users: [{ name: "app", grants: [] }] }).objects();
     const config = { ...view().config, users: { list: objects.desired.users } };
-    const hasUser = (process: ProcessState) =>
+    const hasUser = (process: ProcessState, featureLevel = 0) =>
       desiredLeaves(
         objects,
-        observed({ view: view({ config }), stores: [record(0, { process })] }),
+        observed({ view: view({ config, featureLevel }), stores: [record(0, { process })] }),
         [],
         () => false,
       ).some(({ commonName }) => commonName === "app");
-    assert.deepEqual([hasUser(RUNNING), hasUser({ kind: "running", sinceMs: 0, outdated: "image" })], [true, false]);
+    const outdated = { kind: "running", sinceMs: 0, outdated: "image" } as const;
+    assert.deepEqual([hasUser(RUNNING), hasUser(outdated), hasUser(outdated, MIN_LEVEL)], [true, false, true]);
   });
 
   it("are valid for the IP addresses in dnsNames @slow", async () => {

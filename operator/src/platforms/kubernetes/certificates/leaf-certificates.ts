@@ -1,7 +1,7 @@
 /** Decides which certificates a cluster needs, with their names, roles and usages. */
 import { isIP } from "node:net";
 import { callerUri } from "@rhea/common";
-import { RevocationList } from "@rhea/proto";
+import { MIN_LEVEL, RevocationList } from "@rhea/proto";
 import { routeDnsNames } from "../../../api/index.js";
 import type { DesiredLeaf } from "../../../certificates/index.js";
 import { hasLeft, type Action, type Observed } from "../../../plan/index.js";
@@ -42,9 +42,10 @@ export function desiredLeaves(
   const namesOf = (records: readonly { readonly name: string }[], kind: Action["kind"]) =>
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
   // A version without users treats any certificate as an administrator's, so a user's first one waits until PD has the
-  // user and no rollout is pending.
-  const isRolledOut = [...pds, ...stores].every(({ process }) => !("outdated" in process));
-  const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
+  // user, and either the feature level or a finished rollout shows that no member runs such a version.
+  const areUsersKnown =
+    (view?.featureLevel ?? 0) >= MIN_LEVEL || [...pds, ...stores].every(({ process }) => !("outdated" in process));
+  const known = new Set(areUsersKnown ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
   const ofEtcd =
     desired.etcd === undefined

@@ -1,5 +1,5 @@
 import { RheaError } from "@rhea/common";
-import { describeStep, isStart, type Action, type Blocked } from "../../../plan/index.js";
+import { describeStep, isStart, mergeRegions, type Action, type Blocked } from "../../../plan/index.js";
 import { isPdAction } from "../../pd-actions.js";
 import { liveCluster } from "../observe/cluster-objects.js";
 import type { ReconcileContext } from "../reconcile-context.js";
@@ -52,7 +52,7 @@ export async function executeActions(
   }
   reconcilerState.failures = failures;
   recordActionEvents(context, done);
-  return failed;
+  return mergeRegions(failed);
 }
 
 /** The plan reports an outage of PD, so a single call that misses PD only waits. */
@@ -63,7 +63,7 @@ function reportFailure(action: Action, { code, message }: Pick<RheaError, "code"
     return { object, reason: `${describeStep(action)} failed: ${code}: ${message}`, isWaiting };
   const why = message.replace(/^region \d+( \([\d,]+\))?: /, "");
   const outcome = isWaiting ? "waits to be replaced" : `is not replaced: ${code}`;
-  return { object, reason: `its peer on ${action.fromName} ${outcome}: ${why}`, isWaiting };
+  return { object, reason: `the peer on ${action.fromName} ${outcome}: ${why}`, isWaiting };
 }
 
 /** Whether the plan is recent and for the current generation. */

@@ -51,12 +51,13 @@ export async function executePlan(context: ReconcileContext, refused: readonly B
     const members = await applyPlan({ ...context, plan: stopAgentFirst(context, plan) });
     const backup = await syncBackup({ ...context, writer: withSyncBudget(writer, deps.clock) });
     const gateway = await syncGateway({ ...context, writer: withSyncBudget(writer, deps.clock) });
+    const undone = backup.undone === undefined ? [] : [backup.undone];
     const isConverged =
       plan.actions.length === 0 &&
       members.failures === 0 &&
       ((isReady(plan.status) && isRoleSettled(backup.conditions)) || isIdle(context));
     return {
-      blocked: [...members.blocked, ...refused, ...gateway.blocked, ...reportMixedImages(objects)],
+      blocked: [...members.blocked, ...refused, ...undone, ...gateway.blocked, ...reportMixedImages(objects)],
       certificates: members.certificates,
       backup,
       gateway,

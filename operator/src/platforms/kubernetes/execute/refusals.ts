@@ -1,7 +1,7 @@
 /** Tracks the writes that the API server refuses, for the planner and for the Stalled condition. */
 import type { RheaError } from "@rhea/common";
 import type { BlockedStatus } from "../../../api/index.js";
-import { describeBlocked, type Blocked, type Plan } from "../../../plan/index.js";
+import { ROLLOUT_FAILED, needsUser, summarize, type Blocked, type Plan } from "../../../plan/index.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { Times } from "../times.js";
 import { withoutNumbers } from "../without-numbers.js";
@@ -59,14 +59,23 @@ export function withLastingRefusals(
   const lasting = blocked.filter(
     (each) => each.isRefusedWrite === true && each.isTransient !== true && old.has(keyOf(each)),
   );
-  const [causes, reason] = [lasting.map(describeBlocked), lasting[0]?.conditionReason ?? "WriteRefused"];
-  if (causes.length === 0) return plan;
+  const [first] = lasting;
+  if (first === undefined) return plan;
   const conditions = plan.status.conditions.map((condition): typeof condition => {
     if (condition.type === "Reconciling") return { ...condition, status: "False", reason: "Waiting", message: "" };
     if (condition.type !== "Stalled") return condition;
-    return condition.status === "True"
-      ? { ...condition, message: [condition.message, ...causes].join("; ") }
-      : { ...condition, status: "True", reason, message: causes.join("; ") };
+    if (condition.status !== "True")
+      return {
+        ...condition,
+        status: "True",
+        reason: first.conditionReason ?? "WriteRefused",
+        message: summarize(lasting),
+      };
+    // The plan's entries, or else what a restore or the gateway has said, stay in the message.
+    const isPlanned = condition.reason === "Blocked" || condition.reason === ROLLOUT_FAILED;
+    const stuck = plan.blocked.filter((each) => needsUser(each, false));
+    const message = isPlanned ? summarize([...lasting, ...stuck]) : `${condition.message}; ${summarize(lasting)}`;
+    return { ...condition, message };
   });
   return { ...plan, status: { ...plan.status, conditions } };
 }

@@ -98,6 +98,13 @@ describe("state of a process by its pod", () => {
     );
   });
 
+  it("counts no crash for a container that its node has stopped", () => {
+    for (const last of [{ exitCode: 0 }, { exitCode: 255, reason: "Unknown" }]) {
+      const state = observe({ phase: "Running", container: { state: { terminated: last } } });
+      assert.deepEqual(state.kind === "exited" && state.exits, { count: 1 });
+    }
+  });
+
   it("tells code and signal of an end, and that the kubelet starts it again", () => {
     const state = waiting("CrashLoopBackOff");
     assert.deepEqual(
@@ -106,6 +113,7 @@ describe("state of a process by its pod", () => {
         kind: "exited",
         code: 7,
         signal: null,
+        exits: { count: 4, crash: "exited with code 7" },
         atMs: NOW - 10_000,
         failures: 3,
         failingSinceMs: NOW - 10_000,

@@ -14,7 +14,7 @@ import {
   type Pod,
   type StorageClass,
 } from "../../../kube/index.js";
-import type { ProcessState } from "../../../plan/index.js";
+import type { Exits, ProcessState } from "../../../plan/index.js";
 import { isOwnedByPredecessor } from "./cluster-objects.js";
 import type { ContainerRun } from "../reconciler-state.js";
 import { findInitProblem, findProblem } from "./pending.js";
@@ -105,11 +105,12 @@ function running(input: ProcessStateInput, pod: Pod, container: ContainerStatus)
   const others = unreadyOthers(pod);
   const unreadySidecars = others.length === 0 ? undefined : others.join(", ");
   const oomKill = describeOomKill(pod, container.lastState?.terminated);
+  const exits = exitsOf(container.restartCount, container.lastState?.terminated);
   return {
     kind: "running",
     sinceMs,
     isReady: isRheaReady(pod),
-    ...defined({ failingSinceMs, unreadySidecars, oomKill }),
+    ...defined({ failingSinceMs, unreadySidecars, oomKill, exits }),
   };
 }
 
@@ -129,6 +130,8 @@ function ended(
   runs.set(uid, { id: `ended#${container?.restartCount ?? 0}`, sinceMs: before?.sinceMs ?? atMs, failingSinceMs });
   const code = last?.exitCode ?? null;
   const signal = code === null ? null : (SIGNALS[code] ?? null);
+  // The kubelet counts a restart only once the next run has begun.
+  const exits = exitsOf((container?.restartCount ?? 0) + 1, last);
   return {
     kind: "exited",
     code: signal === null ? code : null,
@@ -136,8 +139,17 @@ function ended(
     atMs,
     failures: Math.max(1, wasStable ? 1 : (container?.restartCount ?? 0)),
     failingSinceMs,
-    ...defined({ oomKill: describeOomKill(pod, last), message: lastLine(last?.message) }),
+    ...defined({ oomKill: describeOomKill(pod, last), message: lastLine(last?.message), exits }),
   };
+}
+
+/** A node that shuts down lets the process exit with 0. After a power loss, the runtime does not know how it ended. */
+function exitsOf(count: number, last: Terminated | undefined): Exits | undefined {
+  if (count === 0) return undefined;
+  if (last === undefined || last.exitCode === 0 || last.reason?.endsWith("Unknown") === true) return { count };
+  const [signal, message] = [SIGNALS[last.exitCode], lastLine(last.message)];
+  if (signal !== undefined) return { count, crash: `was killed by ${signal}` };
+  return { count, crash: `exited with code ${last.exitCode}${message === undefined ? "" : ` (${message})`}` };
 }
 
 /** After a failure, the kubelet reports the end of the container's log. */

@@ -5,10 +5,10 @@ import type { MemberRecord, Observed, ObservedRollout } from "../../../plan/inde
 import {
   POD_SETTINGS_ANNOTATION,
   claimName,
-  describeDifference,
+  compareRevision,
   parsePodSettings,
   revisionOf,
-  rolloutStateOf,
+  rolloutOf,
   servedRevisionOf,
   serviceName,
   type Component,
@@ -34,7 +34,7 @@ export function observeRevisions(
   const served = servedRevisionOf(claims[component].get(claimName(name, "data")), identity);
   return defined({
     podRevision: running && { ...running, ...defined({ outdated }) },
-    servedRevision: served && { ...served, ...defined({ outdated: describeDifference(served.settings, "", wanted) }) },
+    servedRevision: served && compareRevision(served, wanted),
   });
 }
 
@@ -43,10 +43,10 @@ export function observeRollouts(
   { identity, podSettings }: ClusterObjects,
   templates: readonly BlockedTemplate[],
 ): Pick<Observed, "rollouts"> {
-  const rolloutOf = (component: Component): ObservedRollout => {
+  const observe = (component: Component): ObservedRollout => {
     const service = services.store.get(`${identity.namespace}/${serviceName(identity, component)}`);
     const rejection = templates.find((each) => each.component === component)?.rejection;
-    return { state: rolloutStateOf(service, podSettings[component]), ...defined({ rejection }) };
+    return { ...rolloutOf(service, podSettings[component]), ...defined({ rejection }) };
   };
-  return { rollouts: { pd: rolloutOf("pd"), store: rolloutOf("store") } };
+  return { rollouts: { pd: observe("pd"), store: observe("store") } };
 }

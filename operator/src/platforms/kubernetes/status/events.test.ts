@@ -35,6 +35,25 @@ describe("events of actions", () => {
     const count = (reason: string) => items.filter((event) => event.reason === reason).length;
     assert.deepEqual(["RestartProcess", "AddStore", "DeleteStore"].map(count), [25, 40, 40]);
   });
+
+  it("are one for all regions of a store that is replaced", () => {
+    const notes: string[] = [];
+    const deps = { events: { record: ({ note }: { note: string }) => void notes.push(note) }, logger: silentLogger };
+    const context = { deps, objects: makeFixture().objects(), reconcilerState: new ReconcilerState("uid") };
+    const repair = {
+      kind: "replacePeer",
+      fromStoreId: 1,
+      fromName: "a",
+      reason: "a is dead",
+      proof: "",
+      undo: "",
+    } as const;
+    recordActionEvents(
+      context,
+      [5, 6].map((regionId) => ({ ...repair, regionId })),
+    );
+    assert.deepEqual(notes, ["replace the peers on a: a is dead"]);
+  });
 });
 
 describe("events of broken replicas", () => {

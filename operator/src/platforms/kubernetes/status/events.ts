@@ -4,12 +4,13 @@
  * Each function compares its list with that of its previous call, so pass the complete list, at most once per
  * reconcile. The lists are kept only in memory, so a restarted operator may repeat an event.
  */
+import { describeBlocked } from "@rhea/resources";
 import { API_VERSION, KIND } from "../../../api/index.js";
-import type { StandbyHealth } from "../../../backup/index.js";
+import type { BackupCondition, StandbyHealth } from "../../../backup/index.js";
 import { defined } from "../../../defined.js";
 import {
   describeSlowStores,
-  describeStep,
+  describeWork,
   type Action,
   type Blocked,
   type PdOperation,
@@ -49,10 +50,12 @@ export function recordActionEvents(context: EventContext, actions: readonly Acti
   const { deps, objects, reconcilerState } = context;
   const now = new Set<string>();
   for (const action of actions) {
-    const what = describeStep(action);
+    const what = describeWork(action);
+    const isRepeated = now.has(what) || reconcilerState.lastActions.has(what);
     now.add(what);
-    if (reconcilerState.lastActions.has(what)) continue;
-    const note = `${what}: ${action.reason} (${action.proof})`;
+    if (isRepeated) continue;
+    // Without its proof, the note is the same for all regions, so the recorder counts a long repair in one Event.
+    const note = `${what}: ${action.reason}${action.kind === "replacePeer" ? "" : ` (${action.proof})`}`;
     const kind = `${action.kind[0]?.toUpperCase() ?? ""}${action.kind.slice(1)}`;
     deps.logger.log("info", note, { cluster: objects.key });
     record(context, {
@@ -79,7 +82,7 @@ export function recordBlockedEvents(context: EventContext, blocked: readonly Blo
     const isDue = !isRecorded && nowMs - sinceMs >= BLOCKED_EVENT_DELAY_MS;
     blockedSince.set(dedupeKey, { sinceMs, isRecorded: isRecorded || isDue });
     if (!isDue) continue;
-    const note = `${object}: ${reason}`;
+    const note = describeBlocked({ object, reason });
     deps.logger.log("info", "blocked", { cluster: objects.key, what: note });
     record(context, { ...(isWaiting === true ? WAITING : BLOCKED), action: "Plan", note });
   }
@@ -122,6 +125,14 @@ export function recordRoleEvent(context: EventContext, health: StandbyHealth | u
   context.deps.logger.log("info", note, { cluster: context.objects.key });
   const type = role === "Fenced" ? "Warning" : "Normal";
   record(context, { type, reason: role, action: "ChangeRole", note, isExempt: true });
+}
+
+/** Records when BackupHealthy or Restored turns false or changes its reason. A note can be longer than its message. */
+export function recordBackupEvent(context: EventContext, { type, status, reason, message }: BackupCondition): void {
+  const before = context.objects.object.status?.conditions?.find((each) => each.type === type);
+  if (status !== "False" || (before?.status === "False" && before.reason === reason)) return;
+  context.deps.logger.log("warn", message, { cluster: context.objects.key });
+  record(context, { type: "Warning", reason, action: "Backup", note: message });
 }
 
 export function recordVolumesLost(context: EventContext, note: string): void {

@@ -14,7 +14,7 @@ import type {
   StoreStatus,
 } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
-import { describeBlocked, type Blocked, type Observed, type Plan } from "../../../plan/index.js";
+import { byCause, summarize, type Blocked, type Observed, type Plan } from "../../../plan/index.js";
 import { clientSecretName, etcdUrl, selectorOf, serviceAddress } from "../../../specs/index.js";
 import { withTimes } from "../../conditions.js";
 import type { CertificatesState } from "../certificates/certificates.js";
@@ -60,7 +60,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
       .join(","),
     conditions: withTimes(withBlocked(conditions, plan, blocked), live?.conditions ?? [], formatTime(times.wallMs)),
     pd: { ...pd, nextOrdinal: input.observed.nextPdOrdinal, list: pd.list.map((member) => pdMember(input, member)) },
-    blocked: blockedStatus(blocked, live?.blocked ?? [], times),
+    blocked: blockedStatus(byCause(blocked), live?.blocked ?? [], times),
     endpoints: {
       pd: serviceAddress(identity, "pd"),
       stores: store,
@@ -138,20 +138,24 @@ function withBlocked(
 ): Plan["status"]["conditions"] {
   const added = blocked.filter((entry) => !plan.blocked.includes(entry));
   if (added.length === 0) return conditions;
-  const messages = added.map(describeBlocked);
-  const blocking = added.filter(({ isWaiting }) => isWaiting !== true).map(describeBlocked);
-  const refused = added.find(({ isRefusedWrite }) => isRefusedWrite === true);
+  const isBlocking = ({ isWaiting }: Blocked) => isWaiting !== true;
+  const refused = byCause(added.filter(({ isRefusedWrite }) => isRefusedWrite === true));
+  const [first] = refused;
   return conditions.map((condition) => {
-    if (condition.type === "Ready" && condition.status === "True" && refused !== undefined)
+    // Expired certificates explain whatever else makes the cluster unready.
+    if (
+      condition.type === "Ready" &&
+      first !== undefined &&
+      (condition.status === "True" || first.cause === "certificate")
+    )
       return {
         ...condition,
         status: "False",
-        reason: refused.conditionReason ?? "WriteRefused",
-        message: messages.join("; "),
+        reason: first.conditionReason ?? "WriteRefused",
+        message: summarize(refused),
       };
-    if (condition.type !== "Blocked" || blocking.length === 0) return condition;
-    const message = [...(condition.message === "" ? [] : [condition.message]), ...blocking].join("; ");
-    return { ...condition, status: "True", reason: "Held", message };
+    if (condition.type !== "Blocked" || !added.some(isBlocking)) return condition;
+    return { ...condition, status: "True", reason: "Held", message: summarize(blocked.filter(isBlocking)) };
   });
 }
 

@@ -1,5 +1,6 @@
 /** The last phase of a reconcile. */
 import { withBackupConditions } from "../../../backup/index.js";
+import { withUndoneAgent } from "../backups/agent-settings.js";
 import { CLUSTERS, STORES } from "../deps.js";
 import type { Outcome } from "../execute/execute-plan.js";
 import { withLastingRefusals } from "../execute/refusals.js";
@@ -26,7 +27,8 @@ export async function writeStatus(
     await writer.applyStatus(STORES, { metadata: { name: store.name, namespace }, status });
     rememberWrite(reconcilerState, id, status, times.nowMs);
   }
-  const reported = withGatewayConditions(withBackupConditions(planned, backup.conditions), gateway?.unready);
+  const withBackup = withUndoneAgent(withBackupConditions(planned, backup.conditions), backup.undone);
+  const reported = withGatewayConditions(withBackup, gateway?.unready);
   const status = clusterStatus({
     objects,
     observed,

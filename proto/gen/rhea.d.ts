@@ -2922,6 +2922,7 @@ export interface StoreInfo {
   drainOrigin: string;
   slowCause: string;
   latency: StoreLatency | null;
+  staleDisk: boolean | null;
 }
 export interface StoreInfoInit {
   readonly store?: StoreInit | null | undefined;
@@ -2939,6 +2940,7 @@ export interface StoreInfoInit {
   readonly drainOrigin?: string | undefined;
   readonly slowCause?: string | undefined;
   readonly latency?: StoreLatencyInit | null | undefined;
+  readonly staleDisk?: boolean | null | undefined;
 }
 export declare const StoreInfo: MessageCodec<StoreInfo, StoreInfoInit>;
 export interface StoreRequest {

@@ -5387,6 +5387,7 @@ function readStoreInfo(r) {
   let $drainOrigin = "";
   let $slowCause = "";
   let $latency = null;
+  let $staleDisk = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -5405,12 +5406,13 @@ function readStoreInfo(r) {
       case 106: $drainOrigin = r.stringVerify(); break;
       case 162: $slowCause = r.stringVerify(); break;
       case 170: { const end = r.enter(); $latency = readStoreLatency(r); r.leave(end); break; }
+      case 176: $staleDisk = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin, slowCause: $slowCause, latency: $latency };
+  return { store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin, slowCause: $slowCause, latency: $latency, staleDisk: $staleDisk };
 }
-function writeStoreInfo({ store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin, slowCause: $slowCause, latency: $latency }, w = new Writer()) {
+function writeStoreInfo({ store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin, slowCause: $slowCause, latency: $latency, staleDisk: $staleDisk }, w = new Writer()) {
   if ($store != null) writeStore($store, w.uint32(10).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(18).fork()).ldelim();
   if ($lastHeartbeatMsAgo != null && $lastHeartbeatMsAgo !== 0) w.uint32(24).uint64($lastHeartbeatMsAgo);
@@ -5426,6 +5428,7 @@ function writeStoreInfo({ store: $store, stats: $stats, lastHeartbeatMsAgo: $las
   if ($drainOrigin != null && $drainOrigin !== "") w.uint32(106).string($drainOrigin);
   if ($slowCause != null && $slowCause !== "") w.uint32(162).string($slowCause);
   if ($latency != null) writeStoreLatency($latency, w.uint32(170).fork()).ldelim();
+  if ($staleDisk != null) w.uint32(176).bool($staleDisk);
   return w;
 }
 export const StoreInfo = { encode: writeStoreInfo, decode: (bytes) => readStoreInfo(readerOf(bytes)) };

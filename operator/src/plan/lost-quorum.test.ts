@@ -35,7 +35,7 @@ function twoDown(
 
 describe("plan: a lost quorum", () => {
   it("advises a recovery if the volumes of a majority are lost or stale", () => {
-    for (const seen of [twoDown({ process: DISK_LOST }), twoDown({}, { diskLost: true }), twoDown(GONE)]) {
+    for (const seen of [twoDown({ process: DISK_LOST }), twoDown({}, { hasStaleDisk: true }), twoDown(GONE)]) {
       const [first = ""] = blockedOf(seen).split("\n");
       assert.match(
         first,

@@ -32,7 +32,7 @@ export function checkTotalLoss({ observed: { stores, view, host } }: Context): P
 export function hasLostData({ record, pd }: Pick<ClassifiedStore, "pd"> & { readonly record: MemberRecord }): boolean {
   const { host, nodeConflict } = record;
   const isLostWithNode = host?.state === "gone" && nodeConflict !== undefined && nodeConflict.nodeLabels === undefined;
-  return diskLossOf(record) !== undefined || pd?.diskLost === true || isLostWithNode;
+  return diskLossOf(record) !== undefined || pd?.diskLost === true || pd?.hasStaleDisk === true || isLostWithNode;
 }
 
 /** Reports regions that would have no quorum even with the stores that are starting. */

@@ -178,6 +178,8 @@ export interface PdStore {
   /** Why its drain makes no progress; empty if it does. */
   readonly drainBlocked: string;
   readonly diskLost: boolean;
+  /** Its process has found its disk stale or damaged, and waits because regions may need the data. */
+  readonly hasStaleDisk?: true;
   readonly usedBytes: number;
   /** Estimated size of the removed replicas that it still keeps. */
   readonly keptBytes: number;

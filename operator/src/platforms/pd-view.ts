@@ -128,6 +128,7 @@ function toStore(info: StoreInfo): PdStore {
     drainedRatio: info.drainedRatio,
     drainBlocked: info.drainBlocked,
     diskLost: info.diskLost,
+    ...(info.staleDisk === true ? { hasStaleDisk: true } : {}),
     usedBytes: info.stats?.usedSize ?? 0,
     keptBytes: info.stats?.keptSize ?? 0,
     ...toSpace(info),

@@ -80,7 +80,14 @@ export class StoreTable implements StoresView {
   /** Notes that the heartbeat stream opened or closed. */
   setConnected(storeId: number, isConnected: boolean): void {
     const store = this.#stores.get(storeId);
-    if (store !== undefined) store.isConnected = isConnected;
+    if (store === undefined) return;
+    store.isConnected = isConnected;
+    if (isConnected) delete store.hasStaleDisk;
+  }
+
+  markStaleDisk(storeId: number): void {
+    const store = this.#stores.get(storeId);
+    if (store !== undefined) store.hasStaleDisk = true;
   }
 
   /** Records a heartbeat and its statistics, if any. `peerRemovals` counts the peers removed from the store so far. */

@@ -52,6 +52,8 @@ export interface StoreView extends StoreIdentity {
   readonly logFrame: number;
   /** A heartbeat stream is open. */
   readonly isConnected: boolean;
+  /** Its process has told this leader that its disk is stale or damaged, and none has connected since. */
+  readonly hasStaleDisk?: boolean;
   /** Monotonic ms of the last heartbeat, or of when this PD began to lead if there was none since. */
   readonly lastHeartbeatMs: number;
   readonly stats: StoreStats | undefined;

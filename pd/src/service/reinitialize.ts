@@ -43,6 +43,7 @@ export async function reinitializeStore(
     return retireStaleStore(cluster.regions.usage(storeId).regionIds.size);
   });
   if (waitsFor === undefined) throw refusal(storeId, "PD does not know it");
+  if (waitsFor !== "") cluster.stores.markStaleDisk(storeId);
   // Broadcast even while it waits: other stores may be waiting for it in their own stale-disk check.
   coordinator.storeManager.broadcastStore(storeId, { diskLost: true });
   coordinator.requestPlanning();

@@ -57,6 +57,7 @@ function storeInfo(store: StoreView, coordinator: Coordinator): StoreInfoInit {
     drainTotal: store.drainTotal,
     drainOrigin: store.drainOrigin,
     diskLost: store.diskLost,
+    staleDisk: store.hasStaleDisk ?? null,
     evictLeadersMsLeft: Math.max(0, Math.round(store.evictLeadersUntilMs - nowMs)),
     connected: store.isConnected,
     slowCause: store.lifecycle === "tombstone" ? "" : reportedSlowCause(store, nowMs),

@@ -1,5 +1,4 @@
 /** `POST /v1/batch`: runs calls side by side, and sends each result when it is ready (docs/internals/batches.md). */
-import type { ServerResponse } from "node:http";
 import { invariant } from "@rhea/common";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { JSON_BYTES, readBody } from "../http/body.js";
@@ -23,11 +22,13 @@ function checkSize(bytes: number): void {
 }
 
 /** Writes the results of one turn of the event loop together. A batch that ends in one turn gets a plain response. */
-function resultWriter(response: ServerResponse, count: number, exchanges: Exchanges): (call: BatchedCall) => void {
+function resultWriter(exchange: OpenExchange, count: number, exchanges: Exchanges): (call: BatchedCall) => void {
+  const response = exchange.reply.hijack().raw;
   let [ready, left] = [[] as BatchedCall[], count];
   const flush = (): void => {
     if (ready.length === 0) return;
     const bytes = encodeResults(ready);
+    const held = ready.reduce((sum, { body }) => sum + body.length, 0);
     ready = [];
     if (!response.headersSent)
       response.writeHead(200, {
@@ -36,7 +37,7 @@ function resultWriter(response: ServerResponse, count: number, exchanges: Exchan
         ...(exchanges.phase !== "serving" && { connection: "close" }),
       });
     if (left === 0) response.end(bytes);
-    else response.write(bytes);
+    else response.write(bytes, () => exchange.count(-held));
     if (response.writableLength > 0 && bytes.length > response.writableHighWaterMark)
       response.setTimeout(exchanges.config.clientTimeoutMs);
   };
@@ -69,7 +70,7 @@ export function addBatchRoute(
     const messages = parseBatch(await readBody(raw, checkSize, exchange));
     if (messages.length === 0) throw invalid("the batch has no calls");
     const batch: Batch = { routes: known, login, exchange, parseSession: sessionParser(login.user) };
-    const write = resultWriter(reply.hijack().raw, messages.length, exchanges);
+    const write = resultWriter(exchange, messages.length, exchanges);
     for (const [index, message] of messages.entries()) {
       const call = new BatchedCall(batch, message, index);
       void call.run().then(() => {

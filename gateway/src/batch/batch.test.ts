@@ -50,10 +50,11 @@ describe("a batch @slow", function () {
       ["GET /v1/watch?prefix="],
       ["GET /v1/wait-lock/a?waitMs=1"],
       ["POST /v1/txn", "", "{"],
+      [`GET /v1/kv/${"k".repeat(200_000)}`],
     );
     assert.deepEqual(
       results.map(({ status }) => status),
-      [200, 404, 204, 412, 400, 400, 404, 404, 400],
+      [200, 404, 204, 412, 400, 400, 404, 404, 400, 400],
     );
     assert.equal(results[0]!.body, "line\nbreak");
     assert.match(results[0]!.fields, new RegExp(`^etag:${etag} rhea-ttl-ms:\\d+$`));
@@ -98,6 +99,19 @@ describe("a batch @slow", function () {
     assert.equal(first.status, 200);
     assert.equal(handleOf(await attempt(1)), handleOf(first));
     assert.equal((await attempt(2)).status, 409);
+  });
+
+  it("refuses large results while its user's buffers are full, also of a transaction that only reads", async () => {
+    const gateway = await start("--max-buffered-bytes", "32Mi");
+    await gateway.send("PUT /v1/kv/large", "v".repeat(1 << 20));
+    const read: Sent = ["POST /v1/txn", "", '{"gets":[{"key":"large"}]}'];
+    const body = encode(Array.from({ length: 60 }, () => read));
+    const stalled = gateway.raw(
+      `POST /v1/batch HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+    );
+    await gateway.untilMetric(/^rhea_gateway_requests_total{operation="transaction",status="429"}/m);
+    stalled.destroy();
+    await gateway.untilMetric(/^rhea_gateway_buffered_bytes 0$/m);
   });
 
   it("runs no call if it is malformed", async () => {

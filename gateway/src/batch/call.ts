@@ -66,17 +66,18 @@ export class BatchedCall implements Exchange, ResponseHead, Result {
     this.#batch = batch;
   }
 
-  /** Never rejects. */
+  /** Never rejects. Its `body` then counts against the batch's buffers. */
   async run(): Promise<void> {
     try {
       const { route, call } = this.#parse();
       const result = await route.handle(call, this);
       if (result !== undefined) this.body = Buffer.isBuffer(result) ? result : Buffer.from(JSON.stringify(result));
-      this.#batch.exchange.holdResponse(route, this.body.length);
+      this.#batch.exchange.holdResponse(route, call, this.body.length);
     } catch (error) {
       const problem = (this.problem = Problem.from(error, this.call !== undefined && this.route?.isWrite));
       const { issueAt, rememberedMs } = error instanceof RheaError ? error.details : {};
       const body = Buffer.from(JSON.stringify({ ...problem.toJSON(), issueAt, rememberedMs }));
+      this.#batch.exchange.count(body.length);
       [this.status, this.fields, this.body] = [problem.status, "", body];
       for (const [name, value] of Object.entries(problem.headers)) this.header(name, value);
     }

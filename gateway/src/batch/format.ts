@@ -4,8 +4,8 @@ import { invalid } from "../http/problem.js";
 export const BATCH_TYPE = "application/vnd.rhea.batch";
 export const MAX_CALLS = 256;
 
-/** As for the URL and headers of a request. */
-const LINE_BYTES = 64 << 10;
+/** Clients send a larger call alone, so that no other is refused with it. */
+const LINE_BYTES = 256 << 10;
 const LINE = /^([A-Z]+) (\/[!-~]*) (0|[1-9]\d{0,8})((?: [a-z-]+:[!-~]*)*)$/;
 const LINE_FEED = 10;
 

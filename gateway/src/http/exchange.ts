@@ -7,7 +7,7 @@ import type { FastifyReply } from "fastify";
 import type { Authenticator, Login } from "../auth/authenticator.js";
 import type { GatewayConfig } from "../process/config.js";
 import { Problem } from "./problem.js";
-import type { Exchange, ResponseHead, Route } from "./route.js";
+import type { Call, Exchange, ResponseHead, Route } from "./route.js";
 
 /** Each request may hold this much whatever the others do, so large values cannot lock out small ones. */
 export const SMALL_BYTES = 8 << 10;
@@ -85,8 +85,8 @@ export class OpenExchange implements Exchange {
   }
 
   /** Charges for the body of a response. It is too late to refuse a write. */
-  holdResponse({ isWrite }: Route, bytes: number): void {
-    if (isWrite || bytes <= SMALL_BYTES) this.count(bytes);
+  holdResponse(route: Route, call: Call, bytes: number): void {
+    if (bytes <= SMALL_BYTES || (route.isWrite && route.writtenKeys?.(call).length !== 0)) this.count(bytes);
     else this.charge(bytes);
   }
 

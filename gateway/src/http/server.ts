@@ -37,7 +37,7 @@ function handlerOf(route: Route, exchanges: Exchanges): RouteHandlerMethod {
     if (result === undefined) return undefined;
     const payload = Buffer.isBuffer(result) ? result : Buffer.from(`${JSON.stringify(result)}\n`);
     if (payload.length > SMALL_BYTES) {
-      exchange.holdResponse(route, payload.length);
+      exchange.holdResponse(route, request.call, payload.length);
       reply.raw.setTimeout(exchanges.config.clientTimeoutMs);
     }
     if (!reply.hasHeader("content-type"))

@@ -36,6 +36,7 @@ type Config struct {
 type Client struct {
 	endpoints   []string
 	failures    atomic.Uint64 // selects the endpoint
+	wasAccepted atomic.Bool   // by any gateway
 	credentials credentials
 	http        *http.Client
 	timeout     time.Duration

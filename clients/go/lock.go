@@ -51,7 +51,7 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, options ...LockOption) (*Lock, error) {
 	began := time.Now()
 	lock, err := c.acquire(ctx, name, ttl, true, options)
-	for ctx.Err() == nil && errors.Is(err, ErrLeaseLost) {
+	for ctx.Err() == nil && isOutdated(err) {
 		lock, err = c.acquire(ctx, name, ttl, true, options)
 	}
 	if !errors.Is(err, ErrLockHeld) {
@@ -67,7 +67,7 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, optio
 		switch {
 		case err == nil:
 			return lock, nil
-		case ctx.Err() != nil, errors.Is(err, ErrLockHeld), errors.Is(err, ErrLeaseLost):
+		case ctx.Err() != nil, errors.Is(err, ErrLockHeld), isOutdated(err):
 		case errors.Is(err, ErrUnavailable):
 			c.logger.Warn("rhea: still waiting for a lock", "lock", name, "error", err)
 		default:
@@ -81,6 +81,12 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, optio
 	held.Code, held.temporary = "LOCK_HELD", false
 	held.Detail = fmt.Sprintf("lock %q is held: %s", name, held.Detail)
 	return nil, held
+}
+
+// isOutdated reports whether an attempt took so long that its grant or its result is gone. A new one can succeed.
+func isOutdated(err error) bool {
+	var failure *Error
+	return errors.Is(err, ErrLeaseLost) || errors.As(err, &failure) && failure.Code == "SESSION_EXPIRED"
 }
 
 // grant is the response to an attempt or a renewal.

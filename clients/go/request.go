@@ -108,6 +108,9 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 		}
 		result := c.attempt(ctx, r, limit)
 		failure := result.failure
+		if failure == nil || sentinels[failure.Code] != nil {
+			c.wasAccepted.Store(true)
+		}
 		if failure == nil {
 			return result.response, nil
 		}
@@ -120,7 +123,10 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 			failure.temporary = false
 		}
 		// A gateway speaks only for its own attempt, and a proxy may have sent the request to another before.
-		r.unknown = r.once && (r.unknown || failure.MaybeApplied || failure.temporary && failure.Status != 0)
+		// Gateways also differ while a login or a release spreads.
+		mayDiffer := failure.temporary && failure.Status != 0 ||
+			(failure.Code == "UNAUTHENTICATED" || failure.Code == "UNKNOWN_PATH") && c.wasAccepted.Load()
+		r.unknown = r.once && (r.unknown || failure.MaybeApplied || mayDiffer)
 		if !failure.temporary {
 			if failure.Status == 0 || failure.Code == "UNEXPECTED_RESPONSE" || failure.Code == "UNKNOWN_PATH" {
 				c.failOver(result.turn, failure)

@@ -30,7 +30,7 @@ type Put struct {
 type TxnResult struct {
 	// Gets has nil for a key that does not exist.
 	Gets []*Entry
-	// Versions can have empty ones, if a failure interrupted a commit across regions.
+	// Versions can have empty ones, if a commit across regions was interrupted or had to be sent again.
 	Versions []Version
 }
 

@@ -62,6 +62,8 @@ export const RETRY_SCENARIOS: Scenarios = {
     proxy.plan([expired(LONG_MS)]);
     await client.call("put", { key, value: "2" });
     assert.equal(String(await kv.get(key)), "2");
+    proxy.plan([expired(0)]);
+    await client.start("lock", { key, ttlMs: LONG_MS }).event(0);
   },
 
   async "says that the outcome is unknown if any attempt may have been applied"({ client, proxy, key }) {
@@ -71,6 +73,9 @@ export const RETRY_SCENARIOS: Scenarios = {
       proxy.plan([first], problem(403, "PERMISSION_DENIED"));
       await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "PERMISSION_DENIED" });
     }
+    proxy.plan([undefined], problem(401, "UNAUTHENTICATED"));
+    await client.call("put", { key, value: "" });
+    await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "UNAUTHENTICATED" });
     proxy.plan([], "hang");
     await assert.rejects(client.call("put", { key, value: "", timeoutMs: 5_000 }), { kind: "unknown" });
     await assert.rejects(client.call("get", { key, timeoutMs: 100 }), { kind: "unavailable" });
@@ -84,6 +89,8 @@ export const RETRY_SCENARIOS: Scenarios = {
   }) {
     const unconnected = connect((await freeAddresses(1)).map((address) => `http://${address}`));
     await assert.rejects(unconnected.call("put", { key, value: "", timeoutMs: 300 }), { kind: "unavailable" });
+    proxy.plan([], problem(401, "UNAUTHENTICATED"));
+    await assert.rejects(client.call("put", { key, value: "" }), { kind: "other", code: "UNAUTHENTICATED" });
     proxy.plan([], problem(507, "DISK_FULL"));
     await assert.rejects(client.call("put", { key, value: "" }), { kind: "other", code: "DISK_FULL" });
   },

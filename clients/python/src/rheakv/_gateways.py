@@ -50,6 +50,7 @@ class Gateways:
     def __init__(self, pool: Pool, timeout: float) -> None:
         self.pool, self.runtime, self.timeout = pool, pool.runtime, timeout
         self._sessions = Sessions()
+        self._was_accepted = False
         self._queues: WeakKeyDictionary[Any, dict[Kind, Queue]] = WeakKeyDictionary()
         self._callers: set[int] = set()
         """The threads that are in a queue."""
@@ -103,13 +104,18 @@ class Gateways:
                 error, is_refused = self.gave_up(last), False
                 break
             if (reply := await self._attempt(request, limit, deadline)).is_success:
+                self._was_accepted = True
                 return reply
             failure = self.failure(reply)
             if failure.is_result:
+                self._was_accepted = True
                 raise failure.error
             if request.identity and failure.error.code == "SESSION_EXPIRED" and "issueAt" in failure.problem:
                 issue_at, remembered = failure.problem["issueAt"], failure.problem.get("rememberedMs", 0)
                 failure.is_temporary = self._sessions.correct(request.identity, issue_at, remembered)
+                failure.maybe_applied = True
+            # Gateways differ in these while a login or a release spreads, and a proxy may have tried another first.
+            if self._was_accepted and failure.error.code in ("UNAUTHENTICATED", "VERSION_UNSUPPORTED"):
                 failure.maybe_applied = True
             if not failure.is_temporary:
                 error, is_refused = failure.error, request.sends == 1 and not failure.maybe_applied

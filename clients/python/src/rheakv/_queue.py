@@ -48,13 +48,13 @@ class _Batch:
         self._results = ResultParser()
         self._body: list[bytes] = []
 
-    async def send(self, calls: list[_Call], deadline: float) -> None:
-        request = calls[0].request
-        if len(calls) == 1 and request.method == "GET":
+    async def send(self, lines: list[tuple[Request, bytes]], deadline: float) -> None:
+        request = lines[0][0]
+        if len(lines) == 1 and request.method == "GET":
             self._plain = request
             await self.connection.send("GET", request.current_target(), request.headers, b"", deadline)
         else:
-            body = b"".join([part for call in calls for part in (call.request.line(), call.request.body)])
+            body = b"".join([part for each, line in lines for part in (line, each.body)])
             await self.connection.send("POST", "/v1/batch", {"content-type": BATCH_TYPE}, body, deadline)
 
     async def receive(self, deadline: float) -> None:
@@ -150,7 +150,8 @@ class Queue:
             batch.finish(_interrupted())
             raise
 
-    def _fill(self, batch: _Batch) -> list[_Call]:
+    def _fill(self, batch: _Batch) -> list[tuple[Request, bytes]]:
+        """Makes the lines under the mutex, because a caller that leaves afterwards ends its write's identity."""
         calls: list[_Call] = []
         size, date = 0, self._sessions.date()
         with self._mutex:
@@ -172,7 +173,7 @@ class Queue:
                 call.batch, call.index, batch.calls[index] = batch, index, call
                 del self._waiting[call]
             self._wake_first()
-        return calls
+            return [(call.request, call.request.line()) for call in calls]
 
     async def _receive(self, batch: _Batch, until: float) -> None:
         try:

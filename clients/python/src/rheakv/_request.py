@@ -82,7 +82,7 @@ class Request:
         return self.method != "GET" and self.kind != "renewal"
 
     def end(self) -> None:
-        """Lets the stores forget a write's result, and refuse its late copies."""
+        """Lets the stores forget a write's result. It must not be sent again."""
         if identity := self.identity:
             self.identity = None
             identity.session.end(identity.number)

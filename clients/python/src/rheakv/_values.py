@@ -42,7 +42,7 @@ def from_field(name: str, wire: Json) -> bytes | None:
     return base64.b64decode(wire[f"{name}Base64"]) if f"{name}Base64" in wire else None
 
 
-@dataclass(frozen=True, init=False)
+@dataclass(frozen=True, init=False, slots=True)
 class Entry:
     """A key with its value. In `key`, bytes that are not UTF-8 are surrogate escapes, as in a file name."""
 
@@ -54,8 +54,14 @@ class Entry:
     """The seconds until the key expires, if it does. Only `get` and lists report it."""
 
     def __init__(self, key: str, value: bytes, version: str, ttl: float | None = None) -> None:
-        fields = self.__dict__  # twice as fast as what a frozen dataclass generates, which a long list notices
-        fields["key"], fields["value"], fields["version"], fields["ttl"] = key, value, version, ttl
+        _set_key(self, key)
+        _set_value(self, value)
+        _set_version(self, version)
+        _set_ttl(self, ttl)
+
+
+# Twice as fast as what a frozen dataclass generates, which a long list notices.
+_set_key, _set_value, _set_version, _set_ttl = (vars(Entry)[name].__set__ for name in Entry.__slots__)
 
 
 @dataclass(frozen=True)
@@ -159,4 +165,4 @@ class TransactionResult:
 
     gets: list[Entry | None]
     versions: list[str]
-    """One can be empty, if a failure interrupted a commit across regions."""
+    """One can be empty, if a commit across regions was interrupted or had to be sent again."""

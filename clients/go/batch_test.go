@@ -30,6 +30,7 @@ func TestATruncatedResponseYieldsExactlyItsCompleteResults(t *testing.T) {
 		var written []result
 		for index := range random.IntN(5) {
 			body := strings.Repeat("0 204 0\n", random.IntN(3))
+			text += strings.Repeat("\n", random.IntN(3))
 			text += fmt.Sprintf("%d 200 %d new:field etag:\"v%d\"\n%s", index, len(body), index, body)
 			version := Version(fmt.Sprint("v", index))
 			ends, written = append(ends, len(text)), append(written, result{index, 200, "", response{version: version, body: []byte(body)}})

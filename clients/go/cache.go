@@ -123,7 +123,7 @@ func (c *Cache) run(ctx context.Context, watch *Watch) {
 		err = c.follow(ctx, watch)
 	}
 	c.outage.end(false)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || c.client.lifetime.Err() != nil {
 		c.Close()
 	} else if isFirst := c.end(err); isFirst && c.config.OnError != nil {
 		c.config.OnError(err)

@@ -12,6 +12,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -209,5 +210,18 @@ func TestAListEndsAtItsLimitAcrossPages(t *testing.T) {
 	}
 	for _, err := range s.direct.List(t.Context(), Prefix(s.prefix), Limit(0)) {
 		s.equal(asError(err).Code, "INVALID_ARGUMENT")
+	}
+}
+
+func TestClosingItsClientIsNoFailureOfACache(t *testing.T) {
+	s := newReadScene(t)
+	for range 20 {
+		kv := s.connect(os.Getenv("RHEA_URL"))
+		cache, err := kv.Cache(t.Context(), Prefix(s.prefix), CacheConfig{OnError: func(err error) { t.Error(err) }})
+		s.check(err)
+		kv.Close()
+		for cache.Err() == nil {
+			runtime.Gosched()
+		}
 	}
 }

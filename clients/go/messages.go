@@ -79,6 +79,9 @@ type result struct {
 
 func readResult(results *bufio.Reader) (*result, error) {
 	line, err := results.ReadSlice('\n')
+	for err == nil && len(line) == 1 { // a heartbeat
+		line, err = results.ReadSlice('\n')
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the response to a batch ended early: %w", err)
 	}

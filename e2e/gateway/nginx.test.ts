@@ -100,6 +100,21 @@ describe("the gateway behind nginx (needs nginx)", function () {
     assert.deepEqual(text.match(/^\d \d+/gm)?.sort(), ["0 204", "1 204"]);
   });
 
+  it("waits for the slow call of a batch, but not for a gateway that hangs", async () => {
+    const get = () => send("/v1/batch", { method: "POST", body: "GET /v1/kv/absent 0\n" });
+    await until("it answers", async () => (await get()).status === 200);
+    await store.close();
+    await until("a result comes after heartbeats", async () => /^\n{4,}0 503 /.test((await get()).text));
+    await startStore();
+    process.kill(gateway.pid, "SIGSTOP");
+    try {
+      await until("nginx gives up", async () => (await get()).status === 504, 30_000);
+    } finally {
+      process.kill(gateway.pid, "SIGCONT");
+    }
+    await until("it answers again", async () => (await get()).text.startsWith("0 404 "));
+  });
+
   it("gives an EventSource each change once, through outages of the store and of all gateways", async () => {
     const path = "/v1/watch?key=watched";
     const watcher = launch("--experimental-eventsource", ["-e", WATCHER, nginx.url + path]);

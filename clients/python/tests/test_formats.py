@@ -32,6 +32,7 @@ class ResultParserTest(unittest.TestCase):
             stream, results = b"", []
             for index in rng.sample(range(5), 5):
                 body = b"".join(rng.choices([b"\n", b"0 200 0\n", b"\xff"], k=rng.randrange(4)))
+                stream += b"\n" * rng.randrange(3)
                 stream += b"%d 200 %d etag:a:b\n%b" % (index, len(body), body)
                 results.append((len(stream), (index, 200, {"etag": "a:b"}, body)))
             cut, size, parser = rng.randrange(len(stream) + 1), rng.randrange(1, 50), ResultParser()
@@ -40,7 +41,7 @@ class ResultParserTest(unittest.TestCase):
             self.assertEqual(got, [result for end, result in results if end <= cut], f"SEED={SEED}")
 
     def test_refuses_what_is_not_a_result(self):
-        for line in (b"\n", b"0 200\n", b"0 200 -1\n", b"0 ok 0\n", b"0 200 0 etag\n", b"\xff 200 0\n"):
+        for line in (b"0 200\n", b"0 200 -1\n", b"0 ok 0\n", b"0 200 0 etag\n", b"\xff 200 0\n"):
             self.assertRaises(ValueError, ResultParser().feed, line, 0)
 
 

@@ -7,7 +7,8 @@ import { Problem, invalid } from "../http/problem.js";
 import type { Route } from "../http/route.js";
 import { headerChecker, queryParser } from "../http/validation.js";
 import { BatchedCall, batchRoutesOf, type Batch } from "./call.js";
-import { BATCH_TYPE, encodeResults, parseBatch } from "./format.js";
+import { parseBatch } from "./format.js";
+import { resultWriter } from "./result-writer.js";
 import { sessionParser } from "./sessions.js";
 
 const PATH = "/v1/batch";
@@ -19,33 +20,6 @@ export type CallObserver = (call: BatchedCall, request: FastifyRequest) => void;
 
 function checkSize(bytes: number): void {
   if (bytes > MAX_BYTES) throw new Problem("BODY_TOO_LARGE", `a batch has at most ${MAX_BYTES} bytes`);
-}
-
-/** Writes the results of one turn of the event loop together. A batch that ends in one turn gets a plain response. */
-function resultWriter(exchange: OpenExchange, count: number, exchanges: Exchanges): (call: BatchedCall) => void {
-  const response = exchange.reply.hijack().raw;
-  let [ready, left] = [[] as BatchedCall[], count];
-  const flush = (): void => {
-    if (ready.length === 0) return;
-    const bytes = encodeResults(ready);
-    const held = ready.reduce((sum, { body }) => sum + body.length, 0);
-    ready = [];
-    if (!response.headersSent)
-      response.writeHead(200, {
-        "content-type": BATCH_TYPE,
-        ...(left === 0 ? { "content-length": bytes.length } : { "x-accel-buffering": "no" }), // for nginx
-        ...(exchanges.phase !== "serving" && { connection: "close" }),
-      });
-    if (left === 0) response.end(bytes);
-    else response.write(bytes, () => exchange.count(-held));
-    if (response.writableLength > 0 && bytes.length > response.writableHighWaterMark)
-      response.setTimeout(exchanges.config.clientTimeoutMs);
-  };
-  return (call) => {
-    ready.push(call);
-    if (--left === 0) flush();
-    else if (ready.length === 1) setImmediate(flush);
-  };
 }
 
 /** `routes` must not be audited ones: `observe` does that here. */

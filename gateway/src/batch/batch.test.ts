@@ -11,7 +11,7 @@ const encode = (calls: readonly Sent[]) =>
 function resultsOf(text: string) {
   const results: { status: number; fields: string; body: string }[] = [];
   for (let rest = text; rest !== "";) {
-    const [line, index, status, length, fields = ""] = /^(\d+) (\d+) (\d+) ?(.*)\n/.exec(rest)!;
+    const [line, index, status, length, fields = ""] = /^\n*(\d+) (\d+) (\d+) ?(.*)\n/.exec(rest)!;
     const end = line.length + Number(length);
     results[Number(index)] = { status: Number(status), fields, body: rest.slice(line.length, end) };
     rest = rest.slice(end);

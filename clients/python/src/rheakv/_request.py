@@ -142,6 +142,9 @@ class ResultParser:
         buffer, at, results = self._buffer, 0, []
         buffer += chunk
         while start := buffer.find(b"\n", at) + 1:
+            if start == at + 1:  # a heartbeat
+                at = start
+                continue
             index, status, length, *fields = buffer[at : start - 1].decode("ascii").split(" ")
             if not length.isdecimal():
                 raise ValueError(f"{length!r} is not a length")
@@ -177,7 +180,8 @@ class Failure:
         if isinstance(self.error, ConditionFailedError):
             self.error.failed_check = self.problem.get("failedCheck")
         elif self.error.code == "UNKNOWN_PATH":
-            detail = f"{url} is not a gateway of Rhea 0.5.0 or later: upgrade the cluster first ({self.error.detail})"
+            advice = "check its path, or upgrade the cluster first"
+            detail = f"{url} is not a gateway of Rhea 0.5.0 or later: {advice} ({self.error.detail})"
             self.error = RheaError("VERSION_UNSUPPORTED", detail)
         self.is_temporary = self.status in TEMPORARY_STATUSES
 

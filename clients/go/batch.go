@@ -58,11 +58,16 @@ type queue struct {
 	// isStarting is true from the decision to send a batch until it has taken its calls.
 	isStarting bool
 	lastStart  time.Time
+	lastSize   int // the calls in the last batch
 	timer      *time.Timer
 }
 
 // attempt sends a request in the next batch, and waits until ctx ends, or for the limit from when it has left.
 func (q *queue) attempt(ctx context.Context, r *request, limit time.Duration) outcome {
+	if r.method == "GET" && q.enterAlone() {
+		defer q.leave()
+		return q.client.attemptAlone(ctx, r, limit)
+	}
 	next := &call{request: r, message: encodeCall(r), outcome: make(chan outcome, 1)}
 	q.mutex.Lock()
 	q.waiting = append(q.waiting, next)
@@ -85,6 +90,24 @@ func (q *queue) attempt(ctx context.Context, r *request, limit time.Duration) ou
 			return q.abandon(next, context.DeadlineExceeded)
 		}
 	}
+}
+
+// enterAlone counts a read as in flight, if no other call is likely to join it. As an ordinary request it is cheaper.
+func (q *queue) enterAlone() bool {
+	q.mutex.Lock()
+	defer q.mutex.Unlock()
+	if q.lastSize > 1 || len(q.waiting) > 0 || q.inFlight >= promptBatches {
+		return false
+	}
+	q.inFlight, q.lastStart = q.inFlight+1, time.Now()
+	return true
+}
+
+func (q *queue) leave() {
+	q.mutex.Lock()
+	defer q.mutex.Unlock()
+	q.inFlight--
+	q.schedule()
 }
 
 func (q *queue) sinceSent(c *call) time.Duration {
@@ -156,10 +179,7 @@ func (q *queue) send() {
 		}
 	}
 	close(b.done)
-	q.mutex.Lock()
-	defer q.mutex.Unlock()
-	q.inFlight--
-	q.schedule()
+	q.leave()
 }
 
 // yieldToCallers lets those that the last results have woken call again, so that they share the batch. It never sleeps.
@@ -194,7 +214,7 @@ func (q *queue) take(b *batch) []string {
 	}
 	q.waiting = slices.Delete(q.waiting, 0, taken)
 	b.awaited, b.started = len(b.calls), time.Now()
-	q.isStarting, q.lastStart = false, b.started
+	q.isStarting, q.lastStart, q.lastSize = false, b.started, len(b.calls)
 	q.schedule()
 	return q.client.sessions.fields(writes)
 }

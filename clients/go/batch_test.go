@@ -3,12 +3,14 @@ package rhea
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"path"
 	"reflect"
 	"strconv"
 	"strings"
@@ -53,6 +55,15 @@ func TestATruncatedResponseYieldsExactlyItsCompleteResults(t *testing.T) {
 func answerAllBut(key string, batches *atomic.Int32) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		batches.Add(1)
+		if r.Method == "GET" { // a lone read
+			name, _ := base64.RawURLEncoding.DecodeString(path.Base(r.URL.Path))
+			if string(name) == key {
+				<-r.Context().Done()
+			}
+			w.Header().Set("ETag", `"v1-1"`)
+			fmt.Fprintf(w, "/v1/kv/%s", name)
+			return
+		}
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", batchType)
 		for index, line := range strings.Split(strings.TrimSpace(string(body)), "\n") {

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,7 +50,7 @@ type request struct {
 
 type response struct {
 	header  http.Header // only of a request of its own
-	version Version     // these only of a batched one
+	version Version
 	ttlMs   int64
 	body    []byte
 }
@@ -77,8 +78,8 @@ func (r *request) target() string {
 	if !r.hasKey {
 		return strings.TrimSuffix(r.path+"?"+r.query.Encode(), "?")
 	}
-	r.query.Set("keyEncoding", "base64url")
-	return r.path + "/" + base64.RawURLEncoding.EncodeToString([]byte(r.key)) + "?" + r.query.Encode()
+	key := base64.RawURLEncoding.EncodeToString([]byte(r.key))
+	return strings.TrimSuffix(r.path+"/"+key+"?keyEncoding=base64url&"+r.query.Encode(), "&")
 }
 
 // do sends the request until it has a final answer or ctx ends. Its error is always an *Error.
@@ -158,8 +159,7 @@ func (c *Client) attempt(ctx context.Context, r *request, limit time.Duration) (
 	case r.isBatched:
 		result = c.calls.attempt(ctx, r, limit)
 	default:
-		result.turn = c.failures.Load()
-		result.response, result.failure = c.attemptAlone(ctx, r, result.turn, limit)
+		result = c.attemptAlone(ctx, r, limit)
 	}
 	if result.failure == nil && r.result != nil && json.Unmarshal(result.response.body, r.result) != nil {
 		result.failure = newError("UNEXPECTED_RESPONSE", fmt.Sprintf("the response is not JSON: %.200q", result.response.body))
@@ -168,20 +168,33 @@ func (c *Client) attempt(ctx context.Context, r *request, limit time.Duration) (
 	return result
 }
 
-func (c *Client) attemptAlone(ctx context.Context, r *request, turn uint64, limit time.Duration) (*response, *Error) {
+// A proxy that compresses may add W/ or a suffix.
+var etag = regexp.MustCompile(`^(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"$`)
+
+func (c *Client) attemptAlone(ctx context.Context, r *request, limit time.Duration) outcome {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	turn := c.failures.Load()
 	opened, failure := c.open(ctx, r, turn)
 	if failure != nil {
-		return nil, failure
+		return outcome{failure: failure, turn: turn}
 	}
 	defer opened.Body.Close()
 	var body bytes.Buffer
 	body.Grow(int(min(max(opened.ContentLength, 0), maxResultBytes)) + bytes.MinRead)
 	if _, err := body.ReadFrom(opened.Body); err != nil {
-		return nil, connectionError(err, true)
+		return outcome{failure: connectionError(err, true), turn: turn}
 	}
-	return &response{header: opened.Header, body: body.Bytes()}, nil
+	got := &response{header: opened.Header, body: body.Bytes()}
+	if r.path == "/v1/kv" && r.hasKey {
+		tag := etag.FindStringSubmatch(opened.Header.Get("ETag"))
+		if tag == nil {
+			return outcome{failure: unexpected(opened, got.body), turn: turn}
+		}
+		got.version = Version(tag[1])
+		got.ttlMs, _ = strconv.ParseInt(opened.Header.Get("Rhea-Ttl-Ms"), 10, 64) // absent without a TTL
+	}
+	return outcome{response: got, turn: turn}
 }
 
 // open returns a successful response, whose body the caller must close.

@@ -28,6 +28,13 @@ export const KEY_SCENARIOS: Scenarios = {
     assert.equal(String(await kv.get(key)), "3");
   },
 
+  async "finds the version in an ETag that a proxy has changed"({ client, proxy, key }) {
+    for (const etag of ['"v1-br"', 'W/"v1-br"', '"v1-br-br"', '"v1-br-gzip"']) {
+      proxy.plan([{ status: 200, body: "", headers: { etag } }]);
+      assert.equal((await client.call<Entry>("get", { key })).version, "v1-br");
+    }
+  },
+
   async "sets, keeps and drops a TTL"({ client, key }) {
     const hasTtl = async () => (await client.call<Entry>("get", { key })).hasTtl;
     await client.call("put", { key, value: "1", ttlMs: LONG_MS });

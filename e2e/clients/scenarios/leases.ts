@@ -39,7 +39,7 @@ export const LEASE_SCENARIOS: Scenarios = {
   },
 
   async "renews a lock while a burst of other calls hangs"({ client, proxy, key }) {
-    proxy.fault = (_, [call]) => (call?.startsWith("GET") ? "hang" : undefined);
+    proxy.fault = ({ method }, [call = method]) => (call?.startsWith("GET") ? "hang" : undefined);
     const task = client.start("lock", { key, ttlMs: 12_000 });
     await task.event(0);
     for (let i = 0; i < 40; i++) void client.call("get", { key, timeoutMs: LONG_MS }).catch(() => undefined);

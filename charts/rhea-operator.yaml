@@ -4908,4 +4908,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 3449e956c6f6b2a160cb5111fe790d1846bff9574770c03fa90d1e58a367839c
+# checksum: e1385d9d025204ff98aa39b1f4cdf54f816d0712ee2ad93e5115e30611151633

@@ -17,7 +17,7 @@ func (s *readScene) loop(ctx context.Context) chan string {
 		for changes := range watch.Changes(ctx) {
 			for _, change := range changes {
 				select {
-				case values <- strings.Trim(string(change.Value), "\xff"):
+				case values <- strings.ToValidUTF8(string(change.Value), ""):
 				case <-ctx.Done():
 				}
 				clear(change.Value) // which no other loop may notice

@@ -8,7 +8,7 @@ import { blocksOf, inClone } from "../harness/page.js";
 const GIT_MODULE = "rhea.invalid/rhea.git/clients/go";
 
 /** A PATH on which `rhea` is that of this clone, for the READMEs' fixtures. */
-export function pathWithRhea(folder: string): string {
+function pathWithRhea(folder: string): string {
   const bin = mkdtempSync(join(folder, "bin-"));
   symlinkSync(inClone("operator/bin/rhea.mjs"), join(bin, "rhea"));
   return `${bin}${delimiter}${process.env["PATH"] ?? ""}`;

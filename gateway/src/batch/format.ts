@@ -2,7 +2,7 @@
 import { invalid } from "../http/problem.js";
 
 export const BATCH_TYPE = "application/vnd.rhea.batch";
-export const MAX_CALLS = 256;
+const MAX_CALLS = 256;
 
 /** Clients send a larger call alone, so that no other is refused with it. */
 const LINE_BYTES = 256 << 10;

@@ -20,6 +20,22 @@ export function intersection(a: KeyRange, b: KeyRange): KeyRange {
   return { start: a.start > b.start ? a.start : b.start, end };
 }
 
+/** What is left of `range` without the ranges of `others`, in key order. */
+export function subtractRanges(range: KeyRange, others: readonly KeyRange[]): KeyRange[] {
+  let left: KeyRange[] = [range];
+  for (const other of others) {
+    left = left.flatMap((part) => {
+      if (!overlaps(part, other)) return [part];
+      const parts: KeyRange[] = [];
+      if (part.start < other.start) parts.push({ start: part.start, end: other.start });
+      if (other.end !== "" && (part.end === "" || other.end < part.end))
+        parts.push({ start: other.end, end: part.end });
+      return parts;
+    });
+  }
+  return left;
+}
+
 /** Returns the least key above all that begin with `prefix` (Latin-1), or undefined where there is none. */
 export function prefixEnd(prefix: string): string | undefined {
   let last = prefix.length - 1;

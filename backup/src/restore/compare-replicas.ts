@@ -1,6 +1,6 @@
 /** The last step before restored data is served: the stores compare the digests of its replicas. */
 import type { RegionComparison } from "@rhea/client";
-import { RheaError, fromLatin1, intersection, overlaps, toLatin1, type KeyRange } from "@rhea/common";
+import { RheaError, fromLatin1, intersection, overlaps, toLatin1, subtractRanges, type KeyRange } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import { describeRange, endsAfter } from "../cut/key-ranges.js";
 import type { RestoreDependencies } from "./request.js";
@@ -31,12 +31,6 @@ async function listRegions({ client }: Dependencies, { start, end }: KeyRange): 
     if (next <= from || !endsAfter({ start, end }, next)) return listed;
     from = next;
   }
-}
-
-function without(range: KeyRange, removed: KeyRange): KeyRange[] {
-  if (!overlaps(range, removed)) return [range];
-  const below = range.start < removed.start ? [{ start: range.start, end: removed.start }] : [];
-  return removed.end !== "" && endsAfter(range, removed.end) ? [...below, { ...range, start: removed.end }] : below;
 }
 
 /** Throws CORRUPTION if the replicas differ and no quorum agrees, and UNAVAILABLE if too few were compared. */
@@ -89,7 +83,7 @@ export async function compareReplicas(dependencies: Dependencies, range: KeyRang
       // The region may have split or grown at any moment between the two listings.
       const before = compared.get(now.regionId);
       if (before !== undefined && overlaps(before, now))
-        pending = pending.flatMap((each) => without(each, intersection(before, now)));
+        pending = pending.flatMap((each) => subtractRanges(each, [intersection(before, now)]));
     }
     const [first] = pending;
     if (first === undefined) return [...warnings];

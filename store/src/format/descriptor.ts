@@ -1,5 +1,5 @@
 /** A region as this store knows it, in memory. The wire form is `Region` of meta.proto. */
-import { RheaError, fromLatin1, toLatin1, overlaps, type RegionDetail, type KeyRange } from "@rhea/common";
+import { RheaError, fromLatin1, toLatin1, type RegionDetail, type KeyRange } from "@rhea/common";
 import { PeerRole, Region, type Peer } from "@rhea/proto";
 import type { PeerInfo } from "@rhea/raft";
 
@@ -77,20 +77,4 @@ export function raftPeersOf({ peers }: RegionDescriptor): PeerInfo[] {
     storeId,
     role: role === PeerRole.LEARNER ? "learner" : "voter",
   }));
-}
-
-/** What is left of `range` without the ranges of `others`, in key order. */
-export function subtractRanges(range: KeyRange, others: readonly KeyRange[]): KeyRange[] {
-  let left: KeyRange[] = [range];
-  for (const other of others) {
-    left = left.flatMap((part) => {
-      if (!overlaps(part, other)) return [part];
-      const parts: KeyRange[] = [];
-      if (part.start < other.start) parts.push({ start: part.start, end: other.start });
-      if (other.end !== "" && (part.end === "" || other.end < part.end))
-        parts.push({ start: other.end, end: part.end });
-      return parts;
-    });
-  }
-  return left;
 }

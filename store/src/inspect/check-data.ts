@@ -2,12 +2,11 @@
  * The integrity check behind `rheactl offline data verify`: reads a stopped store's engine, and continues past
  * corruption. It skips rows that await deletion, and verifies only the checksum of some local records.
  */
-import { overlaps, type Disk, type KeyRange } from "@rhea/common";
+import { overlaps, subtractRanges, type Disk, type KeyRange } from "@rhea/common";
 import { TxnIntent, TxnRecord, decodeLock, type RowPrefix } from "@rhea/proto";
 import { readChunks } from "../changelog/change-log.js";
 import { readFeatureLevel } from "../base/feature-level.js";
 import { decodeChangeLog } from "../format/changes.js";
-import { subtractRanges } from "../format/descriptor.js";
 import * as keys from "../format/keys.js";
 import { verifyChecksum, decodeJsonRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";

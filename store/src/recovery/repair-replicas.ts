@@ -1,9 +1,9 @@
 /** Changes replicas in recovery mode. Every change is repeatable, and durable when it resolves. */
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, subtractRanges } from "@rhea/common";
 import { CommandKind, Raise, toBytes, type RepairReplicasRequest } from "@rhea/proto";
 import { execute } from "../region/region-handle.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
-import { descriptorFromProto, type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
+import { descriptorFromProto, type RegionDescriptor } from "../format/descriptor.js";
 import { notLeaderError } from "../region/epoch-errors.js";
 import type { Region } from "../region/region.js";
 

@@ -6,12 +6,12 @@
  * region serves no reads. The apply state is written last, so after a crash the applied index is still below the
  * snapshot's, and the install runs again.
  */
-import { RheaError, crc32, readWholeFile, type DiskFile } from "@rhea/common";
+import { RheaError, crc32, readWholeFile, subtractRanges, type DiskFile } from "@rhea/common";
 import { keyspaceAt } from "@rhea/proto";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
 import { ChangesInstaller } from "../changelog/snapshot-changes.js";
 import { createYielder } from "../base/time-slices.js";
-import { type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
+import type { RegionDescriptor } from "../format/descriptor.js";
 import { applyStateKey, regionKey, rowRanges, sessionKey, sessionRange } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type RegionRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";

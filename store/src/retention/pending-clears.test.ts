@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { silentLogger, type KeyRange } from "@rhea/common";
+import { silentLogger, subtractRanges, type KeyRange } from "@rhea/common";
 import { settle } from "@rhea/testkit";
-import { subtractRanges } from "../format/descriptor.js";
 import { PENDING_CLEAR_RANGE } from "../format/keys.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import { KeySample } from "../overlay/key-sample.js";

@@ -2,8 +2,7 @@
  * A durable queue of key ranges to delete in the background after their region is gone. Keys carry no region id, so a
  * range must be cleared before a snapshot is installed on it.
  */
-import { deferred, RheaError, overlaps, type Deferred, type Logger, type KeyRange } from "@rhea/common";
-import { subtractRanges } from "../format/descriptor.js";
+import { deferred, RheaError, overlaps, subtractRanges, type Deferred, type Logger, type KeyRange } from "@rhea/common";
 import { PENDING_CLEAR_RANGE, pendingClearKey, rowRanges, sequenceOfKey } from "../format/keys.js";
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";

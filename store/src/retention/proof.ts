@@ -2,9 +2,9 @@
  * Decides from other stores' reports whether a peer was removed, and whether its range is safely replicated elsewhere.
  * Reports contain only applied memberships, and a missing report proves nothing. Pure.
  */
-import type { KeyRange } from "@rhea/common";
+import { subtractRanges, type KeyRange } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
-import { FORCED_CONF_VERSIONS, subtractRanges, type RegionDescriptor } from "../format/descriptor.js";
+import { FORCED_CONF_VERSIONS, type RegionDescriptor } from "../format/descriptor.js";
 
 /**
  * Regions that stores hold live, by store. Callers must leave out replicas that are damaged or await the stale-disk

@@ -4,8 +4,7 @@
  * A tombstone hides the rows in its range that were written at or before its revision. A key's revisions only rise, so
  * later writes stay visible. A tombstone's `end` is never empty, so ends compare as plain strings.
  */
-import { firstWhere, intersection, overlaps, type KeyRange } from "@rhea/common";
-import { subtractRanges } from "../format/descriptor.js";
+import { firstWhere, intersection, overlaps, subtractRanges, type KeyRange } from "@rhea/common";
 import type { TombstoneRecord } from "../format/range-tombstone.js";
 import { decodeEnvelope, revisionOf } from "../format/value-envelope.js";
 import { byStart } from "../kv/range-set.js";

@@ -1,6 +1,5 @@
 /** Reads a state of the engine without the rows that range tombstones hide. */
-import type { KeyRange } from "@rhea/common";
-import { subtractRanges } from "../format/descriptor.js";
+import { subtractRanges, type KeyRange } from "@rhea/common";
 import type { KvEntry, KvIterator, KvRange, KvView } from "../kv/engine.js";
 import { hidesKey, hidesRow, writtenParts, type Tombstone, type TombstoneSet } from "./tombstone-set.js";
 

@@ -11,11 +11,11 @@ import {
   firstWhere,
   overlaps,
   backoffMs,
+  subtractRanges,
   type Environment,
   type KeyRange,
   type TimerHandle,
 } from "@rhea/common";
-import { subtractRanges } from "../format/descriptor.js";
 import { UPGRADE_COMPARISONS_KEY } from "../format/keys.js";
 import { encodeJsonRecord } from "../format/region-record.js";
 import type { Overlay } from "../overlay/overlay.js";

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { keyspaceRange } from "@rhea/proto";
+import { keyspaceRange, isTransientRefusal } from "@rhea/proto";
 import { PRIORITY } from "../operations/index.js";
 import {
   NOW,
@@ -9,6 +9,7 @@ import {
   sampleContext,
   sampleDescriptor,
   sampleTable,
+  sampleIdentity,
 } from "../testing/samples.js";
 import type { ScheduleContext } from "./context.js";
 import { planRequest, type OperationRequest } from "./requests.js";
@@ -139,6 +140,39 @@ describe("the store for a repair", () => {
     cluster.stores.setConnected(5, false);
     assert.equal(targetOf(sampleContext(cluster)), 4);
   });
+});
+
+describe("a refused replacement", () => {
+  const CASES = {
+    "a voter is missing": [true, (cluster) => cluster.stores.setConnected(2, false)],
+    "the store receives snapshots": [
+      true,
+      (cluster) => addSampleStore(cluster, 4, { stats: { receivingSnapCount: 8 } }),
+    ],
+    "the store gets other peers": [true, () => undefined, 4],
+    "the store has just registered": [
+      true,
+      (cluster) => {
+        cluster.stores.setConnected(4, false);
+        cluster.stores.putIdentity(sampleIdentity(5, { bootNonce: "b" }), NOW);
+        cluster.stores.setConnected(5, true);
+      },
+    ],
+    "the store is full": [false, (cluster) => addSampleStore(cluster, 4, { stats: { available: 1 } })],
+    "the store is down": [false, (cluster) => cluster.stores.setConnected(4, false)],
+  } satisfies Record<string, [boolean, (cluster: ReturnType<typeof sampleCluster>) => void, number?]>;
+  for (const [cause, [isTransient, arrange, incoming = 0]] of Object.entries(CASES))
+    it(`is ${isTransient ? "transient" : "lasting"} for the operator if ${cause}`, () => {
+      const { cluster } = setUp([1, 2, 3], [], 4);
+      cluster.stores.setConnected(3, false);
+      arrange(cluster);
+      const context = sampleContext(cluster);
+      const influence = (storeId: number) => ({ ...context.influence(storeId), incoming });
+      assert.throws(
+        () => planRequest(request({ kind: "replace-peer", fromStoreId: 3 }), { ...context, influence }),
+        (error: Error) => code("OPERATION_REFUSED")(error) && isTransientRefusal(error.message) === isTransient,
+      );
+    });
 });
 
 describe("a requested operation", () => {

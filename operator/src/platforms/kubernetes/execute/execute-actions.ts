@@ -1,3 +1,4 @@
+import { isTransientRefusal } from "@rhea/proto";
 import { RheaError } from "@rhea/common";
 import { describeStep, isStart, mergeRegions, type Action, type Blocked } from "../../../plan/index.js";
 import { isPdAction } from "../../pd-actions.js";
@@ -12,11 +13,6 @@ import { abortsReconcile } from "./writer.js";
 export const MAX_OBSERVATION_AGE_MS = 5_000;
 
 const TRANSIENT_CODES: readonly RheaError["code"][] = ["CONF_CHANGE_BUSY", "NOT_LEADER", "UNAVAILABLE"];
-/**
- * PD's refusals of a new peer that end by themselves. They have no code of their own. A voter that is catching up, as
- * after an election, is not live for PD; the plan reports a quorum that is really missing.
- */
-const TRANSIENT_REFUSAL = /peers being added|snapshots in progress|no statistics yet|voters are live/;
 
 /**
  * Executes the actions, which are independent, and continues after a failure. Starts come first, because they need no
@@ -61,7 +57,7 @@ export async function executeActions(
 /** The plan reports an outage of PD, so a single call that misses PD only waits. */
 export function reportFailure(action: Action, { code, message }: Pick<RheaError, "code" | "message">): Blocked {
   const object = objectOf(action);
-  const isWaiting = isPdAction(action) && (TRANSIENT_CODES.includes(code) || TRANSIENT_REFUSAL.test(message));
+  const isWaiting = isPdAction(action) && (TRANSIENT_CODES.includes(code) || isTransientRefusal(message));
   if (action.kind !== "replacePeer")
     return { object, reason: `${describeStep(action)} failed: ${code}: ${message}`, isWaiting };
   const why = message.replace(/^region \d+( \([\d,]+\))?: /, "");

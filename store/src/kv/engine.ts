@@ -44,6 +44,22 @@ export async function* inSlices(iterator: KvIterator, max: number): AsyncGenerat
   }
 }
 
+/** Like {@link inSlices}, for a long scan: another thread reads the next slice while the caller works on this one. */
+export async function* inSlicesAhead(iterator: KvIterator, max: number): AsyncGenerator<KvEntry[]> {
+  let next = iterator.next(max);
+  try {
+    for (let rows = await next; rows.length > 0; rows = await next) {
+      next = iterator.next(max);
+      // It may fail before it is awaited.
+      next.catch(() => undefined);
+      yield rows;
+    }
+  } finally {
+    await Promise.allSettled([next]);
+    await iterator.close();
+  }
+}
+
 /** A readable state of an engine. */
 export interface KvView {
   get(key: string): Buffer | undefined;

@@ -19,7 +19,7 @@ import {
   type Recording,
   type RegionFence,
 } from "../format/region-record.js";
-import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
+import { inSlicesAhead, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
 
 /** Rows asked of the engine at a time. */
 const SLICE_ROWS = 512;
@@ -90,6 +90,6 @@ export async function* slicesOf(
 ): AsyncGenerator<RowSlice> {
   const sections = USER_NAMESPACES.map((section) => ({ place: section, range: namespaceRange(section, start, end) }));
   for (const { place: section, range } of [...sections, { place: "sessions" as const, range: sessions }]) {
-    for await (const rows of inSlices(snapshot.iterate(range), SLICE_ROWS)) yield { section, rows };
+    for await (const rows of inSlicesAhead(snapshot.iterate(range), SLICE_ROWS)) yield { section, rows };
   }
 }

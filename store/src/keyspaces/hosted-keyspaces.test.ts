@@ -154,6 +154,28 @@ describe("a region that holds a keyspace", () => {
     assert.deepEqual([await get(subject, 2), await files()], ["uno@2", []]);
   });
 
+  for (const [state, isUsed] of [
+    ["whole", true],
+    ["damaged", false],
+  ] as const)
+    it(`${isUsed ? "loads" : "ignores"} the ${state} saved index that comes with a snapshot`, async () => {
+      const ahead = await open({ limits: { savedIndexBytes: 0 } });
+      await manage(ahead, { action: KeyspaceAction.KEYSPACE_CREATE });
+      await put(ahead, "one");
+      await ahead.env.time.advance(2_000);
+      await put(ahead, "two");
+      const subject = await withValue("uno");
+      const { env, kv } = subject;
+      const land = await settled(ahead.env, sendSnapshot(ahead.internal, subject));
+      if (!isUsed) await settled(env, replaceFile(env.disk, "received", "index", bytes("damaged")));
+      const [iterate, scanned] = [kv.iterate.bind(kv), [] as string[]];
+      kv.iterate = (range) => (scanned.push(range.start), iterate(range));
+      await settled(env, land(subject.internal));
+      await env.time.advance(100);
+      assert.deepEqual([await get(subject), await get(subject, 2)], ["two@3", "one@2"]);
+      assert.equal(scanned.includes(`${KEYSPACES}${start}v`), !isUsed);
+    });
+
   it("removes the saved index that a crash has left with a fenced peer, whose rows a standby's copy changes", async () => {
     const before = await withValue("one");
     const value = toBytes(Fence, { generation: 1, mode: FenceMode.FENCE_MIRROR });

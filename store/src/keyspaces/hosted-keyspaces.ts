@@ -40,16 +40,21 @@ export class HostedKeyspaces implements RegionKeyspaces {
   }
 
   /** Call it when a region has begun, ended or changed. */
-  reconcile(region: Region): void {
+  reconcile(region: Region, savedIndex?: Uint8Array): void {
     const { start, end } = region.descriptor;
     const isHealthy = region.state === "live" && region.unfinished !== "snapshot" && region.fault === undefined;
     const name = isHealthy && !region.isFenced && !this.#isClosed ? keyspaceAt(start, end) : undefined;
     if (this.#hosted.get(region)?.name === name) return;
     this.forget(region);
     if (name === undefined) return;
+    if (savedIndex !== undefined) this.#indexFiles.receive(region, savedIndex);
     const isCurrent = (): boolean => this.#hosted.get(region)?.group === group;
     const group: RegionGroup = new RegionGroup(region, this.#indexFiles.of(region, isCurrent));
     this.#hosted.set(region, { name, group, replica: this.all.open(name, group) });
+  }
+
+  savedIndexOf(region: Region): Promise<Uint8Array | undefined> | undefined {
+    return this.#hosted.get(region)?.group.indexFile?.read();
   }
 
   forget(region: Region | undefined): void {

@@ -21,15 +21,6 @@ export class IndexFiles {
   of(region: Region, isCurrent: () => boolean): IndexFile {
     const [{ disk }, name] = [this.#env, nameOf(region)];
     const path = `${this.#directory}/${name}`;
-    const write = async (content: Uint8Array | undefined): Promise<void> => {
-      if (!isCurrent()) return;
-      if (content === undefined) return disk.remove(path);
-      await disk.mkdir(this.#directory);
-      await replaceFile(disk, this.#directory, name, content).catch(async (error: unknown) => {
-        await disk.remove(`${path}.tmp`);
-        throw error;
-      });
-    };
     return {
       minBytes: region.context.limits.savedIndexBytes,
       // A file that cannot be read counts as missing.
@@ -37,9 +28,16 @@ export class IndexFiles {
       write: async (content) => {
         // The file must never be ahead of the rows on disk.
         await region.context.overlay.flush();
-        await this.#tasks.run(() => write(content));
+        await this.#tasks.run(async () => {
+          if (isCurrent()) await (content === undefined ? disk.remove(path) : this.#write(name, content));
+        });
       },
     };
+  }
+
+  /** Stores another replica's file, once the rows that came with it are durable. If that fails, all rows are read. */
+  receive(region: Region, content: Uint8Array): void {
+    this.#tasks.run(() => this.#write(nameOf(region), content)).catch(() => undefined);
   }
 
   /** Call it when a peer's rows are about to be replaced or deleted. */
@@ -52,6 +50,15 @@ export class IndexFiles {
   keepOnly(regions: Iterable<Region>): void {
     const names = new Set(Array.from(regions, nameOf));
     this.#removeWhere((name) => !names.has(name));
+  }
+
+  async #write(name: string, content: Uint8Array): Promise<void> {
+    const { disk } = this.#env;
+    await disk.mkdir(this.#directory);
+    await replaceFile(disk, this.#directory, name, content).catch(async (error: unknown) => {
+      await disk.remove(`${this.#directory}/${name}.tmp`);
+      throw error;
+    });
   }
 
   #removeWhere(isObsolete: (name: string) => boolean): void {

@@ -81,8 +81,10 @@ export interface RegionKeyspaces {
   apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): void | Promise<void>;
   /** Unloads the region's keyspace, before its rows are replaced. */
   forget(region: Region): void;
-  /** Loads its keyspace from the rows, unless it is loaded. */
-  reconcile(region: Region): void;
+  /** Loads its keyspace from the rows, unless it is loaded. `savedIndex` came with them from another replica. */
+  reconcile(region: Region, savedIndex?: Uint8Array): void;
+  /** The file of its keyspace's saved index, which is never ahead of the rows in the engine. */
+  savedIndexOf(region: Region): Promise<Uint8Array | undefined> | undefined;
   /** No lease of its keyspace ends before this region time. Infinity: there is none. */
   earliestLeaseEnd(region: Region): number;
   /** Whether it has calls that no other replica could finish. */

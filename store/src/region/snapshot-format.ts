@@ -12,8 +12,8 @@ import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from 
 import type { MergeState } from "../format/merge-state.js";
 import { decodeRegionJson, encodeRegionJson, type ApplyState, type RegionFence } from "../format/region-record.js";
 
-/** File names in a snapshot transfer. */
-export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
+/** File names in a snapshot transfer. Only a keyspace with a saved index has `index`. */
+export const SNAPSHOT_FILES = { manifest: "manifest", data: "data", index: "index" } as const;
 /**
  * Stands before the client id in a session's key. Like `CHANGES_KEY`, it must differ from every namespace of rows,
  * because the loader tells them apart by key alone.

@@ -25,6 +25,8 @@ const FRAME_BYTES = 512 << 10;
 /** Saves what is applied at the call into `directory`. It is not synced, because a restart discards it. */
 export async function saveSnapshot(region: Region, directory: string): Promise<SavedSnapshot> {
   const { context, regionId } = region;
+  // Before the rows are pinned, so that it is not ahead of them.
+  const index = await context.keyspaces.savedIndexOf(region);
   let work = region.exclusive;
   do {
     await work;
@@ -43,12 +45,18 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
   try {
     const spend = context.diskReservations.watch(directory, minFreeBytes(context.limits.reserveBytes));
     await writeSnapshot(context.env, snapshot, state, directory, { spend, sync: false });
+    if (index !== undefined) {
+      await spend(index.length);
+      await writeFile(context.env.disk, `${directory}/${SNAPSHOT_FILES.index}`, false, (file) =>
+        file.write(0, [index]),
+      );
+    }
     return {
       index: applied.index,
       term: applied.term,
       confState,
       peers: raftPeersOf(descriptor),
-      names: [SNAPSHOT_FILES.manifest, SNAPSHOT_FILES.data],
+      names: [SNAPSHOT_FILES.manifest, SNAPSHOT_FILES.data, ...(index === undefined ? [] : [SNAPSHOT_FILES.index])],
     };
   } finally {
     await snapshot.close();

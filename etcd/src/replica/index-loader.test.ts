@@ -142,7 +142,7 @@ describe("a saved index", () => {
     }
   });
 
-  it("is used after every step of a sweep @slow", async () => {
+  it("is used after every step of a sweep, which a second compaction overtakes @slow", async () => {
     const [rig, keys] = [await Rig.start(), keysUpTo(600)];
     for (const value of ["a", "b", "c"]) await rig.at(1).fill(keys, value);
     await rig.at(1).must("DeleteRange", { key: "k00100", rangeEnd: "k00400" });
@@ -152,16 +152,17 @@ describe("a saved index", () => {
     await restart(rig, 2);
     await rig.time.until("it is saved", () => rig.peer(2).savedIndex !== undefined);
     rig.log.isHeld = true;
-    rig.at(1).begin("Compact", { revision: header!.revision });
-    let steps = 0;
+    rig.at(1).begin("Compact", { revision: header!.revision - 2 });
+    let [steps, hasSweptAgain] = [0, false];
     do {
       await rig.time.until("a command", () => rig.log.proposed.length > 0);
       rig.log.commit();
       await rig.time.until("it is applied", () => rig.peer(2).appliedIndex === rig.log.entries.length);
       assert.equal(await restart(rig, 2), true);
-      steps++;
+      if (++steps === 2) rig.at(1).begin("Compact", { revision: header!.revision });
+      hasSweptAgain ||= rig.peer(2).replica.state.record.sweepsAgain;
     } while (rig.peer(2).replica.state.record.sweepFrom !== null);
-    assert.ok(steps > 3);
+    assert.ok(steps > 3 && hasSweptAgain);
   });
 
   it("is not loaded further, and holds back no leadership, once its replica is closed @slow", async () => {

@@ -2,7 +2,7 @@
  * Loads a replica's state from its rows, and saves its index so that the next load reads few of them
  * (docs/internals/keyspaces.md). The file is only a cache: at any doubt, all rows are read.
  */
-import { RheaError, type Logger } from "@rhea/common";
+import { RheaError, toLatin1, type Logger } from "@rhea/common";
 import type { QueueName, Tenant } from "@rhea/common/admission";
 import { KeyspaceState as Phase, SAVED_INDEX_LEVEL } from "@rhea/proto";
 import type { Group, Host, LoadedRows, Row, RowIterator, RowRange } from "../host.js";
@@ -10,6 +10,7 @@ import { obsoleteCount, type History, type Version } from "../state/key-index.js
 import type { KeyspaceState } from "../state/keyspace-state.js";
 import { ROW, versionKey } from "../state/rows.js";
 import { encodeIndex, historiesIn, openIndex } from "../state/saved-index.js";
+import { NO_END } from "../state/span.js";
 import { prefetchBatches } from "../state/version-prefetcher.js";
 import { perform, type Work } from "../work.js";
 
@@ -150,19 +151,19 @@ export class IndexLoader {
     return undefined;
   }
 
-  /** Marks the versions that sweeps have deleted since the save: all obsolete ones, unless a sweep is under way. */
+  /** Marks the versions that sweeps have deleted since the save. Where a sweep has yet to pass, only the rows tell. */
   async #markSwept(histories: readonly History[]): Promise<void> {
     const { group, state } = this.#replica;
-    const { compactedRevision, sweepFrom } = state.record;
-    const obsolete: Version[] = [];
-    for (const history of histories)
-      for (let at = obsoleteCount(history, compactedRevision); at > 0;)
-        obsolete.push(history.versions[--at] as Version);
-    if (sweepFrom === null) {
-      for (const version of obsolete) version.isSwept = true;
-      return;
+    const { compactedRevision, sweepFrom, sweepsAgain } = state.record;
+    const sweptTo = sweepFrom === null ? NO_END : sweepsAgain ? "" : toLatin1(sweepFrom);
+    const uncertain: Version[] = [];
+    for (const history of histories) {
+      for (const version of history.versions.slice(0, obsoleteCount(history, compactedRevision))) {
+        if (history.key < sweptTo) version.isSwept = true;
+        else uncertain.push(version);
+      }
     }
-    for (const batch of prefetchBatches(obsolete)) {
+    for (const batch of prefetchBatches(uncertain)) {
       const loaded: LoadedRows = new Map();
       await state.prefetcher.load(batch, "normal", loaded);
       this.#replica.requireOpen();

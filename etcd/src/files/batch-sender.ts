@@ -7,7 +7,7 @@ import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 
 /** With more in flight, a store's copies outlive its minor collections, and each full one marks the whole index. */
-const BATCH_BYTES = 512 << 10;
+const BATCH_BYTES = 256 << 10;
 const MAX_IN_FLIGHT = 4;
 /** However a sender is interrupted, no row arrives this far beyond the first one that is missing. */
 export const MAX_ROWS_IN_FLIGHT = MAX_IN_FLIGHT * KEYSPACE_LOAD_LIMITS.rows;

@@ -37,6 +37,8 @@ export async function openRepositoryStorage(
 ): Promise<{ store: ObjectStore; codec: ObjectCodec }> {
   // Listings leave much garbage, and V8 would let the heap grow to four times its live size, beyond a pod's request.
   setFlagsFromString("--heap-growing-percent=50");
+  // Rows and listings outlive several collections, so V8 would let the young generation grow to 128 MiB.
+  setFlagsFromString("--semi-space-growth-factor=1");
   freeBuffersEarly();
   // Loaded late, so that other commands start without it.
   const { nodeObjectCodec, openObjectStore } = await import("@rhea/backup/env-node");

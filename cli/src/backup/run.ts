@@ -5,7 +5,6 @@
 import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { setFlagsFromString } from "node:v8";
 import { MAX_INTERVAL_MS, SiteAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError, bytesText, splitAddress, type Logger } from "@rhea/common";
@@ -130,8 +129,6 @@ function standbySettings(context: CommandContext, flags: RunFlags) {
   }
   if (failoverFromEpoch === undefined && (flags.revisionMargin ?? flags.sequenceMargin) !== undefined)
     throw new RheaError("INVALID_ARGUMENT", "--revision-margin and --sequence-margin need --failover-from-epoch");
-  // Rows outlive several collections while they are written, so V8 would let the young generation grow to 128 MiB.
-  if (isStandby === true) setFlagsFromString("--semi-space-growth-factor=1");
   return {
     isStandby,
     isDrill: flags.drill,

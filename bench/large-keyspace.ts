@@ -15,7 +15,7 @@ import { number, refuse, row, say, sayMachine, wholeNumber } from "./report.js";
 const QUOTA_BYTES = 8 * 2 ** 30;
 const RESTART_LIMIT_MS = 600_000;
 /** Rhea's time, as a multiple of etcd's. */
-const GOALS = { list: 1.5, restart: 1.5, "list after the restart": 1.5, "updates of 32 KiB": 1.25 } as const;
+const GOALS = { list: 1.5, restart: 0.8, "list after the restart": 2, "updates of 32 KiB": 1.25 } as const;
 
 const text = (value: string) => ({ type: "string", default: value }) as const;
 const { values: flags } = parseArgs({

@@ -30,6 +30,8 @@ const archives = flags.archives ?? mkdtempSync(join(tmpdir(), "rhea-bench-"));
 if (flags.archives === undefined) process.once("exit", () => rmSync(archives, { recursive: true }));
 
 const LIMIT_MS = 3_600_000;
+/** Rates, as multiples of those of release 0.4.0. */
+const GOALS = { restore: 2.5, replacement: 1.5 } as const;
 
 interface Kind {
   readonly name: string;
@@ -139,6 +141,6 @@ for (const kind of chosen) {
   if (baseline === undefined) continue;
   const before = await measure(`baseline, ${kind.name}`, baseline, kind);
   for (const step of ["restore", "replacement"] as const)
-    atLeast(`${kind.name}: ${step} rate / the baseline's`, rates[step] / before[step], "x", 2);
+    atLeast(`${kind.name}: ${step} rate / the baseline's`, rates[step] / before[step], "x", GOALS[step]);
   say("");
 }

@@ -5,7 +5,7 @@
 import { hash } from "node:crypto";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { MIN_REVISION_STEP, fillKeyspace } from "@rhea/etcd/files";
-import { DEFAULT_KEYSPACE, KEYSPACE_SETTINGS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
+import { KEYSPACE_SETTINGS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
 import type { KeyspaceCreation, KeyspaceStep } from "./keyspaces.js";
 import type { RestoreDependencies } from "./request.js";
 import { sideBySide } from "./side-by-side.js";
@@ -79,13 +79,8 @@ async function createAndFill(
   const loadId = loadIdOf(load);
   const info =
     (await findUnfinished(dependencies, step, loadId)) ?? (await createForLoading(dependencies, step, load, loadId));
-  await fill(dependencies, info, load, onKeys).catch(async (error: unknown) => {
-    // After a failed load, delete only a keyspace that is entirely new. A replacement must stay closed because it
-    // holds its predecessor's revision, and `default` because a client would create it again, empty.
-    const isRemovable = step.live === undefined && info.replaced === null && info.name !== DEFAULT_KEYSPACE;
-    if (isRemovable) await Promise.allSettled([dependencies.client.admin.keyspaces.delete(info)]);
-    throw error;
-  });
+  // A failure leaves the keyspace closed for a rerun. Deleting it is unsafe, because a rerun may already have opened it.
+  await fill(dependencies, info, load, onKeys);
   // A replaced keyspace may have taken writes since the plan was made, and its revision must not go back.
   return { info, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) };
 }

@@ -154,6 +154,23 @@ describe("a restore", function () {
     assert.equal(creations.peak, 4);
   });
 
+  it("leaves a keyspace alone that a second run has opened while the first was stalled @slow", async () => {
+    const repository = newRepository();
+    const [source, target] = [await start(repository), await start(repository)];
+    await source.run(() => createKeyspace(source.kv, "a").then(() => source.backup()));
+    const { admin } = target.restorer;
+    const load: typeof admin.keyspaces.load = async (...args) => {
+      await target.restore(REPLACE_A);
+      return admin.keyspaces.load(...args);
+    };
+    await target.run(async () => {
+      const stalled = { ...target.restorer, admin: { ...admin, keyspaces: { ...admin.keyspaces, load } } };
+      await assert.rejects(target.restore(REPLACE_A, stalled), /not being loaded/);
+      const info = await target.kv.admin.keyspaces.describe("a");
+      assert.deepEqual([info?.state, info?.keys], [KeyspaceState.KEYSPACE_SERVING, 1]);
+    });
+  });
+
   it("can be run again after dying at each step, and keeps clients out until then @slow", async () => {
     const repository = newRepository();
     const [source, target] = [await start(repository), await start(repository)];

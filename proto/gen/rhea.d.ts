@@ -4044,7 +4044,7 @@ export interface DigestRequest {
   peerId: number;
   comparisonId: number;
   index: number;
-  isUrgent: boolean;
+  isUnthrottled: boolean;
 }
 export interface DigestRequestInit {
   readonly clusterId?: number | undefined;
@@ -4052,7 +4052,7 @@ export interface DigestRequestInit {
   readonly peerId?: number | undefined;
   readonly comparisonId?: number | undefined;
   readonly index?: number | undefined;
-  readonly isUrgent?: boolean | undefined;
+  readonly isUnthrottled?: boolean | undefined;
 }
 export declare const DigestRequest: MessageCodec<DigestRequest, DigestRequestInit>;
 export declare const DigestStatus: {
@@ -4078,12 +4078,12 @@ export declare const DigestResponse: MessageCodec<DigestResponse, DigestResponse
 export interface CompareRequest {
   clusterId: number;
   regionId: number;
-  isUrgent: boolean;
+  isUnthrottled: boolean;
 }
 export interface CompareRequestInit {
   readonly clusterId?: number | undefined;
   readonly regionId?: number | undefined;
-  readonly isUrgent?: boolean | undefined;
+  readonly isUnthrottled?: boolean | undefined;
 }
 export declare const CompareRequest: MessageCodec<CompareRequest, CompareRequestInit>;
 export interface CompareResponse {

@@ -7602,7 +7602,7 @@ function readDigestRequest(r) {
   let $peerId = 0;
   let $comparisonId = 0;
   let $index = 0;
-  let $isUrgent = false;
+  let $isUnthrottled = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -7611,19 +7611,19 @@ function readDigestRequest(r) {
       case 24: $peerId = r.uint64(); break;
       case 32: $comparisonId = r.uint64(); break;
       case 40: $index = r.uint64(); break;
-      case 48: $isUrgent = r.bool(); break;
+      case 48: $isUnthrottled = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, regionId: $regionId, peerId: $peerId, comparisonId: $comparisonId, index: $index, isUrgent: $isUrgent };
+  return { clusterId: $clusterId, regionId: $regionId, peerId: $peerId, comparisonId: $comparisonId, index: $index, isUnthrottled: $isUnthrottled };
 }
-function writeDigestRequest({ clusterId: $clusterId, regionId: $regionId, peerId: $peerId, comparisonId: $comparisonId, index: $index, isUrgent: $isUrgent }, w = new Writer()) {
+function writeDigestRequest({ clusterId: $clusterId, regionId: $regionId, peerId: $peerId, comparisonId: $comparisonId, index: $index, isUnthrottled: $isUnthrottled }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($regionId != null && $regionId !== 0) w.uint32(16).uint64($regionId);
   if ($peerId != null && $peerId !== 0) w.uint32(24).uint64($peerId);
   if ($comparisonId != null && $comparisonId !== 0) w.uint32(32).uint64($comparisonId);
   if ($index != null && $index !== 0) w.uint32(40).uint64($index);
-  if ($isUrgent != null && $isUrgent !== false) w.uint32(48).bool($isUrgent);
+  if ($isUnthrottled != null && $isUnthrottled !== false) w.uint32(48).bool($isUnthrottled);
   return w;
 }
 export const DigestRequest = { encode: writeDigestRequest, decode: (bytes) => readDigestRequest(readerOf(bytes)) };
@@ -7659,22 +7659,22 @@ export const DigestResponse = { encode: writeDigestResponse, decode: (bytes) => 
 function readCompareRequest(r) {
   let $clusterId = 0;
   let $regionId = 0;
-  let $isUrgent = false;
+  let $isUnthrottled = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $clusterId = r.uint64(); break;
       case 16: $regionId = r.uint64(); break;
-      case 24: $isUrgent = r.bool(); break;
+      case 24: $isUnthrottled = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, regionId: $regionId, isUrgent: $isUrgent };
+  return { clusterId: $clusterId, regionId: $regionId, isUnthrottled: $isUnthrottled };
 }
-function writeCompareRequest({ clusterId: $clusterId, regionId: $regionId, isUrgent: $isUrgent }, w = new Writer()) {
+function writeCompareRequest({ clusterId: $clusterId, regionId: $regionId, isUnthrottled: $isUnthrottled }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($regionId != null && $regionId !== 0) w.uint32(16).uint64($regionId);
-  if ($isUrgent != null && $isUrgent !== false) w.uint32(24).bool($isUrgent);
+  if ($isUnthrottled != null && $isUnthrottled !== false) w.uint32(24).bool($isUnthrottled);
   return w;
 }
 export const CompareRequest = { encode: writeCompareRequest, decode: (bytes) => readCompareRequest(readerOf(bytes)) };

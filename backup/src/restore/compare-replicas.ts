@@ -66,7 +66,7 @@ export async function compareReplicas(dependencies: Dependencies, range: KeyRang
     const compare = async (region: ListedRegion): Promise<void> => {
       report(doneCount, total);
       try {
-        const comparison = await dependencies.client.admin.compareRegion(region.regionId, { isUrgent: true });
+        const comparison = await dependencies.client.admin.compareRegion(region.regionId, { isUnthrottled: true });
         for (const warning of warningsOf(comparison, region)) warnings.add(warning);
         compared.set(region.regionId, region);
         report(++doneCount, total);

@@ -231,12 +231,12 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin, UserAdmi
   ): Promise<RebuildRecordsResponse>;
   /**
    * Has the replicas of a region compared with each other, at the same log index, and those that differ replaced. Reads
-   * all of the region on every store, in the time that its clients leave or, with `isUrgent`, at full speed:
+   * all of the region on every store, in the time that its clients leave or, with `isUnthrottled`, at full speed:
    * `timeoutMs` default 900,000. Rejects with NOT_FOUND, OPERATION_REFUSED, LEADER_NOT_AVAILABLE.
    */
   compareRegion(
     regionId: number,
-    options?: Pick<CallOptions, "timeoutMs" | "signal"> & { readonly isUrgent?: boolean },
+    options?: Pick<CallOptions, "timeoutMs" | "signal"> & { readonly isUnthrottled?: boolean },
   ): Promise<RegionComparison>;
   close(): void;
 }

@@ -43,7 +43,7 @@ export async function compareRegion(
   pd: PdClient,
   scheduler: Scheduler,
   regionId: number,
-  { isUrgent, ...options }: ReturnType<WithTimeout> & { readonly isUrgent?: boolean | undefined },
+  { isUnthrottled, ...options }: ReturnType<WithTimeout> & { readonly isUnthrottled?: boolean | undefined },
 ): Promise<RegionComparison> {
   for (let attempt = 1; ; attempt++) {
     const address = await leaderAddress(pd, regionId, { ...options, timeoutMs: ROUTE_TIMEOUT_MS });
@@ -51,7 +51,7 @@ export async function compareRegion(
       if (address === undefined) {
         throw new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId}: PD knows no leader for it`);
       }
-      const request = { clusterId: pd.header.clusterId, regionId, isUrgent };
+      const request = { clusterId: pd.header.clusterId, regionId, isUnthrottled };
       // proto/rhea/verify.proto defines the values of the string fields.
       return (await pd.callAt(address, VerifyMethods.Compare, request, options)) as RegionComparison;
     } catch (thrown) {

@@ -141,7 +141,7 @@ export const ADMIN_CALLS = {
   rebuildRecords: asyncCall({
     request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),
   }),
-  compareRegion: asyncCall({ regionId: unsigned, options: shape({ ...CALL_FIELDS, isUrgent: flag }, [DRY_RUN]) }),
+  compareRegion: asyncCall({ regionId: unsigned, options: shape({ ...CALL_FIELDS, isUnthrottled: flag }, [DRY_RUN]) }),
   beginRestore: restoreChange,
   endRestore: restoreChange,
   raiseTimestamps: asyncCall({ physicalMs: quantity, options: REQUEST }),

@@ -40,6 +40,16 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.deepEqual([verdict, replicas.map(({ state }) => state), rows], ["equal", ["equal", "equal", "equal"], 22]);
     });
 
+    it("joins a running comparison, but follows it with a later one if unthrottled @slow", async () => {
+      const [running, joined, unthrottled] = await cluster.until("three comparisons", async () => {
+        const { comparisons } = cluster.engine(await storeOfLeader());
+        return Promise.all([comparisons.compare(2), comparisons.compare(2), comparisons.compare(2, true)]);
+      });
+      assert.equal(joined, running);
+      assert.ok(unthrottled.position.index > running.position.index);
+      assert.deepEqual([running.verdict, unthrottled.verdict], ["equal", "equal"]);
+    });
+
     for (const [whom, isLeader] of [
       ["a follower", false],
       ["the leader", true],

@@ -61,11 +61,15 @@ export interface Comparison {
 type Round = Classification & Pick<Comparison, "position" | "rows" | "bytes">;
 
 /** Compares a region that is led here. Rejects with NOT_LEADER and what else ends a command; then nothing was found. */
-export async function compareRegion(store: ComparingStore, regionId: number, isUrgent = false): Promise<Comparison> {
-  const first = await compareOnce(store, regionId, isUrgent);
+export async function compareRegion(
+  store: ComparingStore,
+  regionId: number,
+  isUnthrottled = false,
+): Promise<Comparison> {
+  const first = await compareOnce(store, regionId, isUnthrottled);
   if (first.verdict !== "odd") return { ...first, regionId, verdict: first.verdict };
   // A transient read error is not divergence, so a replica must differ twice.
-  const second = await compareOnce(store, regionId, isUrgent);
+  const second = await compareOnce(store, regionId, isUnthrottled);
   if (second.verdict !== "odd") return { ...second, regionId, verdict: second.verdict };
   const divergentBefore = new Set(first.replicas.filter(isDivergent).map(({ peerId }) => peerId));
   const divergent = second.replicas.filter((replica) => isDivergent(replica) && divergentBefore.has(replica.peerId));
@@ -81,7 +85,7 @@ export async function compareRegion(store: ComparingStore, regionId: number, isU
   return { ...second, regionId, verdict: "replaced" };
 }
 
-async function compareOnce(store: ComparingStore, regionId: number, isUrgent: boolean): Promise<Round> {
+async function compareOnce(store: ComparingStore, regionId: number, isUnthrottled: boolean): Promise<Round> {
   const comparisonId = 1 + store.env.rng.int(MAX_COMPARISON_ID);
   await store.execute(regionId, { kind: CommandKind.CMD_VERIFY, verify: { comparisonId } });
   const position = store.positionOf(regionId, comparisonId);
@@ -99,7 +103,7 @@ async function compareOnce(store: ComparingStore, regionId: number, isUrgent: bo
         peerId: peer.peerId,
         comparisonId,
         index: position.index,
-        isUrgent,
+        isUnthrottled,
       }),
     })),
   );

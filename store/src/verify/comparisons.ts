@@ -103,21 +103,26 @@ export class Comparisons {
     return digestResponse(this.#options.states, this.#options.region(request.regionId), request);
   }
 
-  /** Compares a region that is led here, or joins the comparison that runs. Rejects as {@link compareRegion} does. */
-  compare(regionId: number, isUrgent = false): Promise<Comparison> {
-    let running = this.#running.get(regionId);
-    if (running === undefined) {
-      running = this.#queue
-        .run(() => compareRegion(this.#store, regionId, isUrgent))
-        .then((comparison) => {
-          this.#note(comparison);
-          this.#requireNotSuperseded(comparison);
-          return comparison;
-        })
-        .finally(() => this.#running.delete(regionId));
-      this.#running.set(regionId, running);
-    }
-    return running;
+  /**
+   * Compares a region that is led here, or joins the comparison that runs. An unthrottled one follows it instead, because a
+   * restore needs its last writes compared. Rejects as {@link compareRegion} does.
+   */
+  compare(regionId: number, isUnthrottled = false): Promise<Comparison> {
+    const running = this.#running.get(regionId);
+    if (running !== undefined && !isUnthrottled) return running;
+    const run = () => this.#queue.run(() => compareRegion(this.#store, regionId, isUnthrottled));
+    // A second comparison would replace the states that are pinned for the first.
+    const started = (running?.then(run, run) ?? run())
+      .then((comparison) => {
+        this.#note(comparison);
+        this.#requireNotSuperseded(comparison);
+        return comparison;
+      })
+      .finally(() => {
+        if (this.#running.get(regionId) === started) this.#running.delete(regionId);
+      });
+    this.#running.set(regionId, started);
+    return started;
   }
 
   close(): void {
@@ -174,7 +179,7 @@ function digestResponse(states: PinnedStates, region: Region | undefined, reques
   const applied = region?.appliedIndex ?? 0;
   const response = (status: DigestStatus, message = ""): DigestResponse => ({ status, message, applied, digest: null });
   if (region?.peerId !== peerId) return response(DigestStatus.DIGEST_MISSING, `peer ${peerId} is not here`);
-  const known = states.result(regionId, comparisonId, request.isUrgent);
+  const known = states.result(regionId, comparisonId, request.isUnthrottled);
   switch (known?.kind) {
     case "reading":
       return response(DigestStatus.DIGEST_READING);

@@ -7,9 +7,9 @@ import type { Comparisons } from "./comparisons.js";
 
 export function addVerifyService(server: RpcServer, comparisons: Comparisons): void {
   server.unary(VerifyMethods.Digest, async (request) => comparisons.digest(request));
-  server.unary(VerifyMethods.Compare, async ({ clusterId, regionId, isUrgent }) => {
+  server.unary(VerifyMethods.Compare, async ({ clusterId, regionId, isUnthrottled }) => {
     comparisons.requireCluster(clusterId);
-    const { position: place, ...comparison } = await comparisons.compare(regionId, isUrgent);
+    const { position: place, ...comparison } = await comparisons.compare(regionId, isUnthrottled);
     return { ...comparison, index: place.index };
   });
 }

@@ -23,7 +23,14 @@ describe("states fixed for comparisons", () => {
     return region.appliedIndex;
   };
   const ask = (comparisonId: number, index: number, peerId = PEER) =>
-    engine.comparisons.digest({ clusterId: CLUSTER, regionId: REGION, peerId, comparisonId, index, isUrgent: false });
+    engine.comparisons.digest({
+      clusterId: CLUSTER,
+      regionId: REGION,
+      peerId,
+      comparisonId,
+      index,
+      isUnthrottled: false,
+    });
   const digest = async (comparisonId: number, index: number) => {
     ask(comparisonId, index);
     await env.time.settle();
@@ -79,7 +86,14 @@ describe("states fixed for comparisons", () => {
     const next = region.appliedIndex + 1;
     assert.equal(ask(1, next).status, DigestStatus.DIGEST_BEHIND);
     assert.match(ask(1, next, 99).message, /peer 99 is not here/);
-    const request = { clusterId: 8, regionId: REGION, peerId: PEER, comparisonId: 1, index: next, isUrgent: false };
+    const request = {
+      clusterId: 8,
+      regionId: REGION,
+      peerId: PEER,
+      comparisonId: 1,
+      index: next,
+      isUnthrottled: false,
+    };
     assert.throws(() => engine.comparisons.digest(request), { code: "CLUSTER_MISMATCH" });
   });
 });

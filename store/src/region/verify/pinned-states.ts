@@ -37,7 +37,7 @@ interface Entry extends PinnedPosition {
   result: DigestResult;
   isWanted: boolean;
   /** It is read without sleeps. */
-  isUrgent: boolean;
+  isUnthrottled: boolean;
   readonly end: AbortController;
   timer: TimerHandle | undefined;
 }
@@ -78,7 +78,7 @@ export class PinnedStates {
       state: undefined,
       result: READING,
       isWanted: false,
-      isUrgent: false,
+      isUnthrottled: false,
       end: new AbortController(),
       timer: undefined,
     };
@@ -104,13 +104,13 @@ export class PinnedStates {
   }
 
   /** Returns the digest, or begins to read the state for it. Undefined: this comparison is not known here. */
-  result(regionId: number, comparisonId: number, isUrgent = false): DigestResult | undefined {
+  result(regionId: number, comparisonId: number, isUnthrottled = false): DigestResult | undefined {
     const entry = this.#entries.get(regionId);
     if (entry?.comparisonId !== comparisonId) return undefined;
     this.#forgetLater(regionId, entry);
     if (!entry.isWanted) {
       entry.isWanted = true;
-      entry.isUrgent = isUrgent;
+      entry.isUnthrottled = isUnthrottled;
       if (entry.state !== undefined) this.#read(entry);
     }
     return entry.result;
@@ -127,7 +127,10 @@ export class PinnedStates {
     this.#reading = this.#reading.then(async () => {
       const { state } = entry;
       if (state === undefined || entry.end.signal.aborted) return;
-      const throttle = (entry.isUrgent ? createYielder : createBackgroundYielder)(this.#env.clock, this.#env.scheduler);
+      const throttle = (entry.isUnthrottled ? createYielder : createBackgroundYielder)(
+        this.#env.clock,
+        this.#env.scheduler,
+      );
       const ended = new Promise<never>((_resolve, reject) => {
         const why = new RheaError("CANCELLED", "it is no longer needed");
         entry.end.signal.addEventListener("abort", () => reject(why));

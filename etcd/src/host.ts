@@ -84,7 +84,7 @@ export interface GroupMember {
 export interface Group {
   readonly regionId: number;
   readonly rows: Rows;
-  readonly indexFile?: IndexFile;
+  readonly indexFile: IndexFile;
   /** The state's `bytes` and `rowCount` as of the last published entry, which are stored with the rows. */
   readonly size: { readonly bytes: number; readonly keys: number };
   /** False once it has left the group or failed. It may still have entries to apply. */

@@ -83,7 +83,6 @@ export class IndexLoader {
   #causeToSave(): Cause | undefined {
     const [{ group, state }, saved] = [this.#replica, this.#saved];
     const { record, revision } = state;
-    if (group.indexFile === undefined) return undefined;
     // The file has the keys of a keyspace that was deleted.
     if (saved.id !== 0 && (saved.id !== record.id || record.state !== Phase.KEYSPACE_SERVING)) return "unusable";
     // An earlier release could replace the rows and keep the file.
@@ -114,7 +113,7 @@ export class IndexLoader {
     const file = isSame() ? yield* encodeIndex(state, due.id, mark.revision) : undefined;
     // A sweep that the file shows must be published first.
     const isValid = (yield* this.#replica.betweenEntries(isSame)) && file !== undefined;
-    yield group.indexFile?.write(isValid ? file : undefined);
+    yield group.indexFile.write(isValid ? file : undefined);
     this.#saved = { ...due, ...mark, id: isValid ? due.id : 0, bytes: file?.length ?? 0 };
     const hasNoKeys = !isValid && isSame() && mark.revision >= state.record.compactedRevision;
     if (hasNoKeys) this.#pause("unusable", RETRY_MS);
@@ -124,7 +123,7 @@ export class IndexLoader {
   /** Undefined if it has loaded all versions. Otherwise why the file is of no use, or "" if there is none. */
   async #loadSaved(): Promise<string | undefined> {
     const { group, state } = this.#replica;
-    const file = await group.indexFile?.read();
+    const file = await group.indexFile.read();
     if (file === undefined) return "";
     const saved = openIndex(file, state, group.rows);
     if (typeof saved === "string") return this.#discard(saved);
@@ -139,7 +138,7 @@ export class IndexLoader {
     const { bytes } = state;
     await this.#loadRows({ start: versionKey({ revision: saved.revision + 1, sub: 0 }) });
     if (state.bytes !== group.size.bytes || state.rowCount !== group.size.keys)
-      return this.#discard("its totals differ");
+      return this.#discard("its row count or size differs from the stored one");
     const { id, compactedRevision } = state.record;
     this.#saved = {
       id,

@@ -76,7 +76,7 @@ export function openIndex(file: Buffer, { record }: KeyspaceState, rows: Rows): 
   // A later deletion may have been swept together with its tombstone, and the key would return.
   if (saved.revision < record.compactedRevision) return "it is older than the last compaction";
   const anchor = rows.get(toLatin1(saved.anchorKey));
-  return anchor !== undefined && crc32(anchor) === saved.anchorCrc ? saved : "it is of other rows";
+  return anchor !== undefined && crc32(anchor) === saved.anchorCrc ? saved : "its newest row is missing or differs";
 }
 
 /** In key order. */

@@ -54,7 +54,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
   }
 
   savedIndexOf(region: Region): Promise<Uint8Array | undefined> | undefined {
-    return this.#hosted.get(region)?.group.indexFile?.read();
+    return this.#hosted.get(region)?.group.indexFile.read();
   }
 
   forget(region: Region | undefined): void {

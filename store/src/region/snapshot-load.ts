@@ -57,9 +57,6 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
       `it is of region ${manifest.descriptor.regionId} at ${manifest.applied.index}, expected ${regionId} at ${saved.index}`,
     );
   }
-  const index = saved.names.includes(SNAPSHOT_FILES.index)
-    ? await readWholeFile(disk, `${files.directory}/${SNAPSHOT_FILES.index}`)
-    : undefined;
   await context.merges.freeRange(region, manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
   const splitOff = region.state === "live" ? subtractRanges(region.descriptor, [manifest.descriptor]) : [];
@@ -80,6 +77,8 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   } finally {
     await file.close();
   }
+  // Most snapshots have no index, and one that cannot be read costs only a scan.
+  const index = await readWholeFile(disk, `${files.directory}/${SNAPSHOT_FILES.index}`).catch(() => undefined);
   context.keyspaces.reconcile(region, index);
   // An unfenced keyspace has yet to load its index, and clears the flag itself.
   if (region.isFenced || keyspaceAt(manifest.descriptor.start, manifest.descriptor.end) === undefined)

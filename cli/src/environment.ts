@@ -23,6 +23,8 @@ export interface Target {
   readonly maxOutstanding?: number;
   /** The client is served while the cluster is closed for a restore. */
   readonly forRestore?: boolean;
+  /** As the client's option. */
+  readonly restoreId?: string;
 }
 
 /** A terminal that a command has taken over. */

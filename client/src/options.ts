@@ -57,6 +57,11 @@ export interface ConnectOptions {
    * Default false.
    */
   readonly forRestore?: boolean | undefined;
+  /**
+   * With `forRestore`: the name given to `admin.beginRestore`. Stores then answer SERVER_BUSY unless that restore is
+   * unfinished, so a tool that was suspended cannot overwrite later data.
+   */
+  readonly restoreId?: string | undefined;
 }
 
 /** Options with every default filled in. */
@@ -69,6 +74,7 @@ export interface ClientOptions {
   readonly attemptTimeoutMs: number;
   readonly isBatching: boolean;
   readonly forRestore: boolean;
+  readonly restoreId: string | undefined;
   readonly maxMessageBytes: number;
   readonly maxInflightPerStore: number;
   readonly maxOutstanding: number;
@@ -143,6 +149,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
     timeoutMs: integerOption(options.timeoutMs, "timeoutMs", 10_000, 1, 86_400_000),
     attemptTimeoutMs: integerOption(options.attemptTimeoutMs, "attemptTimeoutMs", 1_000, 10, 60_000),
     forRestore: options.forRestore ?? false,
+    restoreId: options.restoreId,
     isBatching: options.batching ?? true,
     maxMessageBytes: integerOption(options.maxMessageBytes, "maxMessageBytes", 4 * 1024 * 1024, 1024, 8 * 1024 * 1024),
     maxInflightPerStore: integerOption(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),

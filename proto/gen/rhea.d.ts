@@ -1629,12 +1629,14 @@ export interface ClientHello {
   clusterId: number;
   clientId: Uint8Array;
   forRestore: boolean;
+  restoreId: string;
 }
 export interface ClientHelloInit {
   readonly protocolVersion?: number | undefined;
   readonly clusterId?: number | undefined;
   readonly clientId?: Uint8Array | undefined;
   readonly forRestore?: boolean | undefined;
+  readonly restoreId?: string | undefined;
 }
 export declare const ClientHello: MessageCodec<ClientHello, ClientHelloInit>;
 export interface ReadResult {
@@ -2871,6 +2873,7 @@ export interface PdToStore {
   slowCause: string;
   primaryCheck: PrimaryCheck;
   quotas: QuotaState | null;
+  restoreId: string;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -2886,6 +2889,7 @@ export interface PdToStoreInit {
   readonly slowCause?: string | undefined;
   readonly primaryCheck?: PrimaryCheck | undefined;
   readonly quotas?: QuotaStateInit | null | undefined;
+  readonly restoreId?: string | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {

@@ -2884,6 +2884,7 @@ function readClientHello(r) {
   let $clusterId = 0;
   let $clientId = NO_BYTES;
   let $forRestore = false;
+  let $restoreId = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2891,16 +2892,18 @@ function readClientHello(r) {
       case 16: $clusterId = r.uint64(); break;
       case 26: $clientId = r.bytes(); break;
       case 32: $forRestore = r.bool(); break;
+      case 42: $restoreId = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore };
+  return { protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore, restoreId: $restoreId };
 }
-function writeClientHello({ protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore }, w = new Writer()) {
+function writeClientHello({ protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore, restoreId: $restoreId }, w = new Writer()) {
   if ($protocolVersion != null && $protocolVersion !== 0) w.uint32(8).uint32($protocolVersion);
   if ($clusterId != null && $clusterId !== 0) w.uint32(16).uint64($clusterId);
   if ($clientId != null && $clientId.length > 0) w.uint32(26).bytes($clientId);
   if ($forRestore != null && $forRestore !== false) w.uint32(32).bool($forRestore);
+  if ($restoreId != null && $restoreId !== "") w.uint32(42).string($restoreId);
   return w;
 }
 export const ClientHello = { encode: writeClientHello, decode: (bytes) => readClientHello(readerOf(bytes)) };
@@ -5311,6 +5314,7 @@ function readPdToStore(r) {
   let $slowCause = "";
   let $primaryCheck = 0;
   let $quotas = null;
+  let $restoreId = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -5327,12 +5331,13 @@ function readPdToStore(r) {
       case 250: $slowCause = r.stringVerify(); break;
       case 256: $primaryCheck = r.int32(); break;
       case 266: { const end = r.enter(); $quotas = readQuotaState(r); r.leave(end); break; }
+      case 274: $restoreId = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas, restoreId: $restoreId };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas, restoreId: $restoreId }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -5346,6 +5351,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($slowCause != null && $slowCause !== "") w.uint32(250).string($slowCause);
   if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(256).int32($primaryCheck);
   if ($quotas != null) writeQuotaState($quotas, w.uint32(266).fork()).ldelim();
+  if ($restoreId != null && $restoreId !== "") w.uint32(274).string($restoreId);
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };

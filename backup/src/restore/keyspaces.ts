@@ -32,6 +32,8 @@ export interface KeyspaceStep {
   readonly placeholder?: KeyspaceCreation;
   readonly load?: KeyspaceCreation & {
     readonly pointId: string;
+    /** As requested. A run that continued another with a smaller margin could be opened by that one. */
+    readonly revisionMargin: number | undefined;
     /** The time of the point that its users and roles come from. */
     readonly authTimeMs: number;
     /** The first revision that it serves, unless the keyspace that it replaces passes that meanwhile. */
@@ -162,6 +164,7 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
     settings,
     owner,
     pointId: source.chosen.point.id,
+    revisionMargin: request.revisionMargin,
     authTimeMs,
     revision,
   };

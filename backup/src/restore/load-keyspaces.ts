@@ -55,11 +55,11 @@ export async function loadKeyspaces(
 }
 
 /** Identifies all that a load writes. The point stands for the keys, the leases and the remaining settings. */
-function loadIdOf({ pointId, contents, settings, owner }: Load): string {
+function loadIdOf({ pointId, revisionMargin, contents, settings, owner }: Load): string {
   const { clientCas, clientNames, passwordLogin, tokenTtlMs } = settings;
   const cas = clientCas?.certificates?.map(toLatin1) ?? [];
   const access = [contents.auth, cas, clientNames?.names ?? [], passwordLogin === true, tokenTtlMs ?? null, owner];
-  return hash("sha256", JSON.stringify([pointId, contents.id, access]), "base64url");
+  return hash("sha256", JSON.stringify([pointId, revisionMargin, contents.id, access]), "base64url");
 }
 
 /** The keyspace that an interrupted run of the same load has left, with the quota for loading. */
@@ -86,8 +86,10 @@ async function createAndFill(
 }
 
 /** Looks up the keyspace that now has the step's name. Throws if the plan did not allow for losing its data. */
-async function describeExisting({ client }: RestoreDependencies, step: KeyspaceStep) {
-  const live = await client.admin.keyspaces.describe(step.name);
+async function describeExisting(dependencies: RestoreDependencies, step: KeyspaceStep) {
+  const live = await dependencies.client.admin.keyspaces.describe(step.name);
+  // After the lookup, so that the ID that it has found is not of a keyspace that another run has finished.
+  await dependencies.requirePending?.();
   if (live === undefined) return undefined;
   const planned = step.live?.id === live.id ? step.live : undefined;
   if (hasData(live) && (planned === undefined || !hasData(planned) || (live.isAuthEnabled && !planned.isAuthEnabled)))

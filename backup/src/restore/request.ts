@@ -29,7 +29,7 @@ export interface RestoreRequest {
 
 export interface RestoreDependencies {
   readonly repository: Repository;
-  /** An administrator's. For a cluster restore it must be connected with `forRestore`. */
+  /** An administrator's. For a cluster restore it needs `forRestore`, and to apply that, `restoreId`. */
   readonly client: RheaClient;
   readonly scratch: Scratch;
   /** Unix time. */
@@ -37,6 +37,8 @@ export interface RestoreDependencies {
   sleep(ms: number): Promise<void>;
   /** Announces a phase, and returns the function that reports its progress. */
   startPhase(label: string, unit: "bytes" | "count"): (done: number, total: number) => void;
+  /** Throws if another run has taken over. Stores do not check that for the calls that manage keyspaces. */
+  requirePending?(): Promise<void>;
 }
 
 export function prefixRange(prefix: string): KeyRange {

@@ -16,6 +16,7 @@ import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
 import { planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
 import { loadKeyspaces } from "./load-keyspaces.js";
 import { restoreLocks } from "./locks.js";
+import { requirePending, whilePending } from "./pending.js";
 import { preSplit } from "./pre-split.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 import { planSettings } from "./settings.js";
@@ -141,27 +142,36 @@ export async function recheckTarget({ client }: RestoreDependencies, { request }
   if (conflict !== undefined) throw new RheaError("ALREADY_EXISTS", conflict);
 }
 
+interface Restored {
+  readonly keys: KeyCounts;
+  readonly warnings: readonly string[];
+}
+
 /**
  * A cluster restore blocks clients from `beginRestore` to `endRestore`. After a failure the cluster stays closed, so
  * that nobody sees partial data.
  */
-export async function applyRestore(
-  dependencies: RestoreDependencies,
-  plan: RestorePlan,
-): Promise<{ readonly keys: KeyCounts; readonly warnings: readonly string[] }> {
+export async function applyRestore(dependencies: RestoreDependencies, plan: RestorePlan): Promise<Restored> {
+  if (plan.request.scope.kind !== "cluster") return writeAll(dependencies, plan);
+  const { admin } = dependencies.client;
+  const { id } = plan.source.chosen.point;
+  const { revocations, ...config } = plan.config;
+  // First, so that a revoked administrator is refused before the cluster is closed.
+  if (revocations) await admin.setClusterConfig({ revocations });
+  await admin.beginRestore(id, { force: (plan.target.unfinished ?? id) !== id });
+  if (Object.keys(config).length > 0) await admin.setClusterConfig(config);
+  const writing = writeAll({ ...dependencies, requirePending: () => requirePending(dependencies, id) }, plan);
+  const restored = await whilePending(dependencies, id, writing);
+  await admin.endRestore(id);
+  return restored;
+}
+
+async function writeAll(dependencies: RestoreDependencies, plan: RestorePlan): Promise<Restored> {
   const { client } = dependencies;
   const { request, source, target } = plan;
   const { kind } = request.scope;
-  const { id } = source.chosen.point;
-  const warnings: string[] = [];
-  if (kind === "cluster") {
-    const { revocations, ...config } = plan.config;
-    // First, so that a revoked administrator is refused before the cluster is closed.
-    if (revocations) await client.admin.setClusterConfig({ revocations });
-    await client.admin.beginRestore(id, { force: (target.unfinished ?? id) !== id });
-    if (Object.keys(config).length > 0) await client.admin.setClusterConfig(config);
-    if (target.conflict === undefined) warnings.push(...(await preSplit(dependencies, source.chosen.ranges)));
-  }
+  const isEmptyCluster = kind === "cluster" && target.conflict === undefined;
+  const warnings = isEmptyCluster ? await preSplit(dependencies, source.chosen.ranges) : [];
   const write = {
     sequences: () => restoreCounters(client, plan, dependencies.nowMs()),
     // A cluster that has served since the point knows best which locks are held.
@@ -181,6 +191,5 @@ export async function applyRestore(
   for (const { info, revision } of loaded) await client.admin.keyspaces.open(info, revision);
   await restoreFormerRevisions(dependencies, plan);
   if (kind === "cluster") await write.locks();
-  if (kind === "cluster") await client.admin.endRestore(id);
   return { keys, warnings };
 }

@@ -65,11 +65,7 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   const progress = startProgress(context);
   const dependencies: RestoreDependencies = {
     repository,
-    client: await context.anotherClient({
-      forRestore,
-      timeoutMs: bulkTimeoutMs(context),
-      maxOutstanding: MAX_OUTSTANDING,
-    }),
+    client: await context.anotherClient({ forRestore, ...bulkOptions(context) }),
     scratch: scratchFiles(resolve(cli.cwd, flags.scratchDir ?? tmpdir())),
     nowMs: () => Date.now(),
     sleep: (ms) => cli.sleep(ms),
@@ -198,9 +194,12 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   // The target may have changed while the plan was made or the prompt was open.
   await recheckTarget(dependencies, plan);
   const startMs = cli.now();
-  const { keys, warnings } = await applyRestore(dependencies, plan).catch((cause: unknown) => {
+  const fenced = { forRestore: true, restoreId: plan.source.chosen.point.id, ...bulkOptions(context) };
+  const client = scope.kind === "cluster" ? await context.anotherClient(fenced) : dependencies.client;
+  const { keys, warnings } = await applyRestore({ ...dependencies, client }, plan).catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);
-    throw new RheaError(code, `${message}; the restore is incomplete: ${rerunAdvice(plan)}`, { cause });
+    const advice = `the restore is incomplete: ${rerunAdvice(plan)}, unless another run has finished it`;
+    throw new RheaError(code, `${message}; ${code === "CANCELLED" ? "this run has stopped" : advice}`, { cause });
   });
   for (const warning of warnings) progress.warn(warning);
   progress.clear();
@@ -209,6 +208,10 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const counts = scope.kind === "keyspace" ? "" : `; keys: ${countsText(keys)}`;
   await printText(context, record, `restored ${scopeText(scope)} to ${record.point.time} in ${seconds} s${counts}\n`);
   await writeResultFile(cli.cwd, flags.resultFile, record.point, [...plan.warnings, ...warnings]);
+}
+
+function bulkOptions(context: CommandContext): { timeoutMs: number; maxOutstanding: number } {
+  return { timeoutMs: bulkTimeoutMs(context), maxOutstanding: MAX_OUTSTANDING };
 }
 
 /** Names the point, because a running agent has archived the incomplete state as the newest. */

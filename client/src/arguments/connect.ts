@@ -21,6 +21,7 @@ const FIELDS = {
   attemptTimeoutMs: milliseconds,
   batching: flag,
   forRestore: flag,
+  restoreId: string,
   maxMessageBytes: unchecked,
   maxInflightPerStore: [unchecked, "maxInflight"],
   maxOutstanding: unchecked,

@@ -77,6 +77,7 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock"> {
   readonly batcher: SendBatcher;
   readonly sessions: Sessions;
   readonly forRestore: boolean;
+  readonly restoreId?: string | undefined;
   /** A response arrived. The connection no longer tracks the operation. */
   readonly onResult: (operation: Operation, result: KvResult, connection: StoreConnection) => void;
   /** An attempt ended without a response; `wasSent` says whether it may have been applied. */
@@ -451,8 +452,10 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   }
 
   #sendHello(stream: RpcStream<KvResponses, KvRequestsInit>): void {
-    const { cluster, clientId, forRestore } = this.#options;
-    stream.send({ hello: { protocolVersion: PROTOCOL_VERSION, clusterId: cluster.clusterId, clientId, forRestore } });
+    const { cluster, clientId, forRestore, restoreId } = this.#options;
+    stream.send({
+      hello: { protocolVersion: PROTOCOL_VERSION, clusterId: cluster.clusterId, clientId, forRestore, restoreId },
+    });
   }
 
   #receive(message: KvResponses): void {

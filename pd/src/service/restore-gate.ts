@@ -51,7 +51,7 @@ export class RestoreGate {
   /** Adopts a state that is durable, and notifies the stores. */
   publish({ restore, restoredFrom }: RestoreState): void {
     this.#state = { restore, restoredFrom };
-    this.#pd.sessions.broadcastRestoring(restore !== null);
+    this.#pd.sessions.broadcastRestore(restore?.backup);
   }
 
   /** Begins or ends a restore, after all earlier requests; durable when it resolves. */

@@ -64,7 +64,7 @@ export class SessionTable {
   /** By store. */
   readonly #slowCauses = new Map<number, string>();
   #timestampsEndMs = 0;
-  #isRestoring = false;
+  #restoreId: string | undefined;
   #isScheduled = false;
 
   /** `learnersOf`: what goes to a store with the settings. */
@@ -187,10 +187,10 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
-  /** Tells every store whether to refuse clients; every message carries the flag. */
-  broadcastRestoring(isRestoring: boolean): void {
-    if (isRestoring === this.#isRestoring) return;
-    this.#isRestoring = isRestoring;
+  /** Tells every store for which backup to refuse clients, or to serve them; every message carries that. */
+  broadcastRestore(restoreId: string | undefined): void {
+    if (restoreId === this.#restoreId) return;
+    this.#restoreId = restoreId;
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
@@ -202,7 +202,11 @@ export class SessionTable {
       const learners = outbox?.config === undefined ? null : this.#learnersOf(session.storeId);
       const slowCause = this.#slowCauses.get(session.storeId) ?? "";
       const always = { featureLevel: this.#featureLevel(), timestampsEndMs: this.#timestampsEndMs, slowCause };
-      const gate = { isRestoring: this.#isRestoring, primaryCheck: session.primaryCheck };
+      const gate = {
+        isRestoring: this.#restoreId !== undefined,
+        restoreId: this.#restoreId,
+        primaryCheck: session.primaryCheck,
+      };
       if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always, ...gate });
     }
     this.#dirty.clear();

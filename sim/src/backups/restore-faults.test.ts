@@ -111,7 +111,8 @@ function injectFault(cluster: SmallCluster): void {
 /** Starts `rheactl restore --id ID --replace` as a process of its own. `onProgress` sees every report. */
 function startRestore(cluster: SmallCluster, repository: Repository, id: string, onProgress: OnProgress) {
   const env = processEnvironment(cluster, "restore");
-  const client = createClient({ pd: cluster.pd, forRestore: true, timeoutMs: 60_000 }, env);
+  const options = { pd: cluster.pd, forRestore: true, timeoutMs: 60_000 };
+  const [client, fenced] = [createClient(options, env), createClient({ ...options, restoreId: id }, env)];
   const dependencies = {
     repository,
     client,
@@ -130,7 +131,7 @@ function startRestore(cluster: SmallCluster, repository: Repository, id: string,
   const restore = async () => {
     const request = { selector: { id }, scope: { kind: "cluster" }, onConflict: "replace" } as const;
     const plan = await planRestore(dependencies, request, await inspectTarget(client, request.scope));
-    return (await applyRestore(dependencies, plan)).warnings;
+    return (await applyRestore({ ...dependencies, client: fenced }, plan)).warnings;
   };
   return finishCall(
     cluster,

@@ -13,7 +13,7 @@ import {
 } from "@rhea/backup";
 import type { CutSource, Repository, RestoreRequest } from "@rhea/backup";
 import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
-import { RheaError, sleep } from "@rhea/common";
+import { RheaError, sleep, deferred } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { KeyValue, LeaseGrantRequest, StoredUser } from "@rhea/proto/etcd";
 import { regionsOf, splitAt, finishCall } from "../merges/merge-context.js";
@@ -74,7 +74,7 @@ async function start(repository: Repository, lateMs = 0) {
     while ((await kv.admin.keyspaces.describe(name))?.id === old!.id) await sleep(env.scheduler, 100);
   };
   const pause = (ms: number) => sleep(env.scheduler, ms);
-  return { cluster, kv, restorer, run, pause, backup, restore, preview, deleteKeyspace };
+  return { cluster, kv, restorer, prepare, run, pause, backup, restore, preview, deleteKeyspace };
 }
 
 /** `content` has words of the form key=value=lease, in Latin-1. The only lease is 1. */
@@ -113,6 +113,19 @@ function dyingAt<T extends object>(calls: T, fatal: string, incarnation = { isOv
       if (typeof member === "object" && member !== null) return dyingAt(member, fatal, incarnation);
       incarnation.isOver ||= name === fatal;
       return incarnation.isOver ? () => Promise.reject(new RheaError("CANCELLED", "killed")) : member;
+    },
+  });
+}
+
+/** A client whose first call of `name` waits for `stall`. */
+function stalledAt<T extends object>(calls: T, name: string, stall: () => Promise<void>, once = { isOver: false }): T {
+  return new Proxy(calls, {
+    get(target, key): unknown {
+      const member: unknown = Reflect.get(target, key);
+      if (typeof member === "object" && member !== null) return stalledAt(member, name, stall, once);
+      if (key !== name || once.isOver || typeof member !== "function") return member;
+      once.isOver = true;
+      return (...args: unknown[]) => stall().then((): unknown => Reflect.apply(member, target, args));
     },
   });
 }
@@ -170,6 +183,38 @@ describe("a restore", function () {
       assert.deepEqual([info?.state, info?.keys], [KeyspaceState.KEYSPACE_SERVING, 1]);
     });
   });
+
+  for (const call of ["putAll", "describe"])
+    it(`changes nothing once another run has opened the cluster, if it was stalled at ${call} @slow`, async () => {
+      const repository = newRepository();
+      const [source, target] = [await start(repository), await start(repository)];
+      const { id } = await source.run(async () => {
+        await source.kv.putAll(["a", "b"].map((key) => ({ key, value: "old" })));
+        const { keyspaces } = source.kv.admin;
+        await keyspaces.create("empty", {});
+        return source.backup();
+      });
+      const { kv, cluster } = target;
+      const fenced = createClient(
+        { pd: cluster.pd, forRestore: true, restoreId: id },
+        processEnvironment(cluster, "a"),
+      );
+      await target.run(async () => {
+        const { dependencies, plan } = await target.prepare({});
+        const overtake = async () => {
+          await target.restore();
+          await kv.put("a", "new");
+          await kv.delete("b");
+        };
+        // Without its poll of PD, which would usually stop it first.
+        const overtaken = deferred();
+        const sleep = (ms: number) => (ms < 500 ? target.pause(ms) : overtaken.promise.then(() => target.pause(3_000)));
+        const client = stalledAt(fenced, call, () => overtake().then(overtaken.resolve));
+        await assert.rejects(applyRestore({ ...dependencies, client, sleep }, plan), /the cluster has been opened/);
+        assert.equal(await contentOf(kv), "a=new");
+        assert.equal((await kv.admin.keyspaces.describe("empty"))?.state, KeyspaceState.KEYSPACE_SERVING);
+      });
+    });
 
   it("can be run again after dying at each step, and keeps clients out until then @slow", async () => {
     const repository = newRepository();

@@ -19,6 +19,8 @@ export class RestoreGate {
   copies: { readonly isRaising: boolean } | undefined;
   readonly #overlay: Overlay;
   #isClosed: boolean;
+  /** Empty until PD has named the backup. */
+  #restoreId = "";
   #primaryCheck: PrimaryCheck;
 
   constructor(overlay: Overlay) {
@@ -76,7 +78,13 @@ export class RestoreGate {
     this.#store(PRIMARY_CHECK_KEY, check !== PrimaryCheck.CHECK_NOT_NEEDED);
   }
 
-  set(isClosed: boolean): void {
+  /** Whether a restore of this backup may write. After its end, it would overwrite what clients have written. */
+  isClosedFor(restoreId: string): boolean {
+    return this.#isClosed && (this.#restoreId === restoreId || this.#restoreId === "");
+  }
+
+  set(isClosed: boolean, restoreId = ""): void {
+    this.#restoreId = restoreId;
     if (isClosed === this.#isClosed) return;
     this.#isClosed = isClosed;
     if (isClosed) this.forgetSkipped().catch(() => undefined);

@@ -266,7 +266,7 @@ export class PdClient {
     }
     if (message.learners !== null) this.#options.learners.update(message.learners);
     this.#options.timestamps.update(message.timestampsEndMs);
-    if (pdHasMetadata) engine.restoreGate.set(message.isRestoring);
+    if (pdHasMetadata) engine.restoreGate.set(message.isRestoring, message.restoreId);
     if (pdHasMetadata) engine.restoreGate.setPrimaryCheck(message.primaryCheck);
     if (message.slowCause !== engine.slowCause) {
       engine.slowCause = message.slowCause;

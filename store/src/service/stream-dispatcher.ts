@@ -66,6 +66,8 @@ type Part = RequestPart & { kind: "operation" };
 export class StreamDispatcher {
   /** Set by the stream's hello. Only such a client is served during a restore. */
   isRestoreClient = false;
+  /** Set by the stream's hello. Unless it is empty, the client is served only during the restore of this backup. */
+  restoreId = "";
   readonly #stream: RpcContext;
   readonly #store: Store;
   readonly #limits: StreamLimits;
@@ -186,6 +188,8 @@ export class StreamDispatcher {
   #whyClosed(): RheaError | undefined {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
+    if (this.restoreId !== "" && !engine.restoreGate.isClosedFor(this.restoreId))
+      return new RheaError("SERVER_BUSY", `store ${engine.storeId} knows of no unfinished restore of that backup`);
     if (engine.restoreGate.isClosed && !this.isRestoreClient) {
       if (engine.isFenced) return fencedError();
       if (engine.restoreGate.isRaisingCounters)

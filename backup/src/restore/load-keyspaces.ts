@@ -79,7 +79,7 @@ async function createAndFill(
   const loadId = loadIdOf(load);
   const info =
     (await findUnfinished(dependencies, step, loadId)) ?? (await createForLoading(dependencies, step, load, loadId));
-  // A failure leaves the keyspace closed for a rerun. Deleting it is unsafe, because a rerun may already have opened it.
+  // A failure leaves the keyspace closed for a rerun. Deleting it is unsafe, because a rerun may have opened it.
   await fill(dependencies, info, load, onKeys);
   // A replaced keyspace may have taken writes since the plan was made, and its revision must not go back.
   return { info, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) };

@@ -3,16 +3,16 @@
  * then, but as busy, because they cannot tell it from a restore of which they have yet to hear.
  */
 import { RheaError } from "@rhea/common";
+import type { ClusterInfoResponse } from "@rhea/proto";
 import type { RestoreDependencies } from "./request.js";
 
 const POLL_MS = 500;
 
-/** Throws CANCELLED unless the cluster is closed for this point. A rebuilt PD has forgotten which point that is. */
-export async function requirePending({ client }: RestoreDependencies, pointId: string): Promise<void> {
-  const { restore } = await client.admin.clusterInfo();
+/** Throws unless the cluster is closed for this point. A rebuilt PD has forgotten which point that is. */
+export function requirePending({ restore }: Pick<ClusterInfoResponse, "restore">, pointId: string): void {
   if (restore?.backup === pointId || restore?.backup === "") return;
-  const state = restore === null ? "has been opened" : `is now closed for ${restore.backup}`;
-  throw new RheaError("CANCELLED", `the cluster ${state}, by another run or by --abort`);
+  const why = restore === null ? "has been opened, by another run or --abort" : `is now closed for ${restore.backup}`;
+  throw new RheaError("OPERATION_REFUSED", `the cluster ${why}`);
 }
 
 /** Settles as `work` does, or rejects as soon as the restore is no longer pending. */
@@ -26,10 +26,9 @@ export async function whilePending<T>(
     () => true,
   );
   while ((await Promise.race([ended, dependencies.sleep(POLL_MS)])) !== true) {
-    await requirePending(dependencies, pointId).catch((thrown: unknown) => {
-      // The writes go on while PD is down.
-      if (RheaError.from(thrown).code === "CANCELLED") throw thrown;
-    });
+    // The writes go on while PD is down.
+    const info = await dependencies.client.admin.clusterInfo().catch(() => undefined);
+    if (info !== undefined) requirePending(info, pointId);
   }
   return work;
 }

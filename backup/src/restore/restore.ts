@@ -160,7 +160,8 @@ export async function applyRestore(dependencies: RestoreDependencies, plan: Rest
   if (revocations) await admin.setClusterConfig({ revocations });
   await admin.beginRestore(id, { force: (plan.target.unfinished ?? id) !== id });
   if (Object.keys(config).length > 0) await admin.setClusterConfig(config);
-  const writing = writeAll({ ...dependencies, requirePending: () => requirePending(dependencies, id) }, plan);
+  const check = async (): Promise<void> => requirePending(await admin.clusterInfo(), id);
+  const writing = writeAll({ ...dependencies, requirePending: check }, plan);
   const restored = await whilePending(dependencies, id, writing);
   await admin.endRestore(id);
   return restored;

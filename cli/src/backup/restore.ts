@@ -199,7 +199,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const { keys, warnings } = await applyRestore({ ...dependencies, client }, plan).catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);
     const advice = `the restore is incomplete: ${rerunAdvice(plan)}, unless another run has finished it`;
-    throw new RheaError(code, `${message}; ${code === "CANCELLED" ? "this run has stopped" : advice}`, { cause });
+    throw new RheaError(code, `${message}; ${advice}`, { cause });
   });
   for (const warning of warnings) progress.warn(warning);
   progress.clear();

@@ -152,7 +152,7 @@ describe("a saved index", () => {
     await restart(rig, 2);
     await rig.time.until("it is saved", () => rig.peer(2).savedIndex !== undefined);
     rig.log.isHeld = true;
-    rig.at(1).begin("Compact", { revision: header!.revision - 2 });
+    rig.at(1).begin("Compact", { revision: header!.revision! - 2 });
     let [steps, hasSweptAgain] = [0, false];
     do {
       await rig.time.until("a command", () => rig.log.proposed.length > 0);

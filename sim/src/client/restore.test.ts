@@ -209,7 +209,7 @@ describe("a restore", function () {
         // Without its poll of PD, which would usually stop it first.
         const overtaken = deferred();
         const sleep = (ms: number) => (ms < 500 ? target.pause(ms) : overtaken.promise.then(() => target.pause(3_000)));
-        const client = stalledAt(fenced, call, () => overtake().then(overtaken.resolve));
+        const client = stalledAt(fenced, call, () => overtake().then(() => overtaken.resolve()));
         await assert.rejects(applyRestore({ ...dependencies, client, sleep }, plan), /the cluster has been opened/);
         assert.equal(await contentOf(kv), "a=new");
         assert.equal((await kv.admin.keyspaces.describe("empty"))?.state, KeyspaceState.KEYSPACE_SERVING);

@@ -104,8 +104,8 @@ export class Comparisons {
   }
 
   /**
-   * Compares a region that is led here, or joins the comparison that runs. An unthrottled one follows it instead, because a
-   * restore needs its last writes compared. Rejects as {@link compareRegion} does.
+   * Compares a region that is led here, or joins the comparison that runs. An unthrottled one follows it instead,
+   * because a restore needs its last writes compared. Rejects as {@link compareRegion} does.
    */
   compare(regionId: number, isUnthrottled = false): Promise<Comparison> {
     const running = this.#running.get(regionId);

@@ -91,6 +91,9 @@ async function describeExisting(dependencies: RestoreDependencies, step: Keyspac
   // After the lookup, so that the ID that it has found is not of a keyspace that another run has finished.
   await dependencies.requirePending?.();
   if (live === undefined) return undefined;
+  // A killed run's creation can arrive after the plan was made. What a restore is loading is in a backup.
+  if (live.state === KeyspaceState.KEYSPACE_LOADING && live.loadId !== null && live.replaced?.wasAuthEnabled !== true)
+    return live;
   const planned = step.live?.id === live.id ? step.live : undefined;
   if (hasData(live) && (planned === undefined || !hasData(planned) || (live.isAuthEnabled && !planned.isAuthEnabled)))
     throw new RheaError("ALREADY_EXISTS", `keyspace ${live.name} has been written to meanwhile: stop its clients`);

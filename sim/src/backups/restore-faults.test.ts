@@ -206,6 +206,8 @@ describe("a restore under faults", function () {
     it(`ends with the source's digest after kills at random moments, in ${numRuns} worlds ${tag}`, () =>
       fc.assert(fc.asyncProperty(fc.nat(), killAtRandom), { numRuns, endOnFailure: true }));
 
+  it("replaces a keyspace that a killed run has created after the next one's plan @slow", () => killAtRandom(29));
+
   it("continues a keyspace where it was killed, unless that load was of another point @slow", async () => {
     const { cluster, client, finalDigest } = await startTarget(1, 3);
     const killAt = async (id: string, keys: number) => {

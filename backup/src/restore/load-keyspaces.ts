@@ -54,6 +54,29 @@ export async function loadKeyspaces(
   );
 }
 
+/**
+ * Replaces the keyspaces that are still closed with empty ones, so that a rerun loads every key again. Deleting them
+ * would let a client create one without its authentication.
+ */
+export async function discardLoads(
+  dependencies: RestoreDependencies,
+  loaded: readonly LoadedKeyspace[],
+): Promise<void> {
+  const { keyspaces } = dependencies.client.admin;
+  for (const { info } of loaded) {
+    const live = await keyspaces.describe(info.name);
+    if (live?.id !== info.id || live.state !== KeyspaceState.KEYSPACE_LOADING) continue;
+    const { id, name, owner, originId, settings } = live;
+    await keyspaces.create(name, {
+      forLoading: true,
+      replacesId: id,
+      owner,
+      originId: originId ?? id,
+      settings: settings ?? {},
+    });
+  }
+}
+
 /** Identifies all that a load writes. The point stands for the keys, the leases and the remaining settings. */
 function loadIdOf({ pointId, revisionMargin, contents, settings, owner }: Load): string {
   const { clientCas, clientNames, passwordLogin, tokenTtlMs } = settings;

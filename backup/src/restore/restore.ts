@@ -14,7 +14,7 @@ import { restoreFormerRevisions } from "./former-revisions.js";
 import { ALL_KEYS, NAMESPACE } from "./materialize.js";
 import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
 import { planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
-import { loadKeyspaces } from "./load-keyspaces.js";
+import { discardLoads, loadKeyspaces } from "./load-keyspaces.js";
 import { restoreLocks } from "./locks.js";
 import { requirePending, whilePending } from "./pending.js";
 import { preSplit } from "./pre-split.js";
@@ -186,8 +186,14 @@ async function writeAll(dependencies: RestoreDependencies, plan: RestorePlan): P
   const keys = await write.values();
   const loaded = await write.keyspaces();
   // Clients see the keys of a prefix as they arrive, so there is nothing to keep closed.
-  if (kind === "cluster") warnings.push(...(await compareReplicas(dependencies, ALL_KEYS)));
-  else for (const { info } of loaded) warnings.push(...(await compareReplicas(dependencies, keyspaceRange(info.name))));
+  const closed = kind === "cluster" ? [ALL_KEYS] : loaded.map(({ info }) => keyspaceRange(info.name));
+  try {
+    for (const range of closed) warnings.push(...(await compareReplicas(dependencies, range)));
+  } catch (error) {
+    // A rerun does not read the keys of a keyspace that it continues, so it would keep those of a wrong replica.
+    if (RheaError.from(error).code === "CORRUPTION") await discardLoads(dependencies, loaded);
+    throw error;
+  }
   // Late, because leases run from now on, and nobody can renew them while the cluster is closed.
   for (const { info, revision } of loaded) await client.admin.keyspaces.open(info, revision);
   await restoreFormerRevisions(dependencies, plan);

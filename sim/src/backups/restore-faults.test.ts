@@ -239,6 +239,21 @@ describe("a restore under faults", function () {
     assert.equal(info?.state, KeyspaceState.KEYSPACE_LOADING);
   });
 
+  it("loads a keyspace again after its replicas have differed @slow", async () => {
+    const { cluster, finalDigest } = await startTarget(1, 3);
+    const { start } = keyspaceRange("small");
+    const loseRow = ({ engine, storeId }: SimStore): void => {
+      const region = [...engine!.internals()].find(({ descriptor }) => descriptor.start === start);
+      // The version key of the Nth loaded key has revision N + 2 and sub-revision N.
+      const revision = String.fromCharCode(0, 0, 0, 0, 0, 0, 0, storeId + 2, 0, 0, 0, storeId);
+      region!.context.overlay.put(ROW_KINDS.keyspaces.prefix + start + ROW.version + revision, undefined);
+    };
+    const onProgress = atPhase("comparing replicas", () => cluster.stores().forEach(loseRow));
+    assert.match(String(await startRestore(cluster, repository, points.later.id, onProgress)), /replicas .* differ/);
+    assert.deepEqual(await startRestore(cluster, repository, points.later.id, () => undefined), []);
+    assert.equal(await finalDigest(), points.later.digest);
+  });
+
   for (const [what, phase, fault, warning] of [
     ["differs", "comparing replicas", diverge, /differed, and is being replaced/],
     ["is down", "restoring keys", (store: SimStore) => store.kill(), /was not compared/],

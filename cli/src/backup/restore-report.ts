@@ -67,13 +67,21 @@ function authTime({ source, keyspaces }: RestorePlan): string {
   return timeText(Math.min(source.newest.point.timeMs, ...keyspaces.map(({ load }) => load?.authTimeMs ?? Infinity)));
 }
 
-function effectLines({ request, target }: RestorePlan): string[] {
+/** Names the point, because a running agent has archived the incomplete state as the newest. */
+export function rerunAdvice({ request, source }: RestorePlan): string {
+  const flag = { cluster: "", key: "", prefix: " --if-absent", keyspace: " --replace" }[request.scope.kind];
+  return `run it again with --id ${source.chosen.point.id}${request.onConflict === "refuse" ? flag : ""}`;
+}
+
+function effectLines(plan: RestorePlan): string[] {
+  const { request, target } = plan;
   const isLosingWrites = (target.conflict ?? target.unfinished) !== undefined && request.onConflict === "replace";
   const what = request.scope.kind === "key" ? "the key exists" : "the target has data";
   return [
     ...(target.unfinished === undefined ? [] : [`a restore of ${target.unfinished} is unfinished`]),
     ...(isLosingWrites ? [`${what}: everything written to it after this point is LOST`] : []),
     ...(request.scope.kind === "cluster" ? ["the cluster refuses clients until the restore has finished"] : []),
+    ...(request.scope.kind === "key" ? [] : [`if it is interrupted, ${rerunAdvice(plan)}`]),
   ];
 }
 

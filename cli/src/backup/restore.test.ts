@@ -44,7 +44,8 @@ async function restore(
 describe("rheactl restore", () => {
   it("shows the changes before it asks, and restores after yes", async () => {
     const { code, err, keys } = await restore("--replace", "yes\n", true);
-    assert.match(err, /1 added, 0 changed, 1 deleted.*\+ a\n +- a-later\n.* is LOST\nType yes to restore: /s);
+    assert.match(err, /1 added, 0 changed, 1 deleted.*\+ a\n +- a-later\n.* is LOST\n/s);
+    assert.match(err, /if it is interrupted, run it again with --id \S+\nType yes to restore: /);
     assert.deepEqual([code, keys], [0, ["a"]]);
   });
 

@@ -23,10 +23,11 @@ import { RheaError, bytesText, fromLatin1 } from "@rhea/common";
 import { STANDBY_GATE, STARTED_EMPTY } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
 import { bulkTimeoutMs, promptUser, printText, type CommandContext } from "../commands/context.js";
+import { withDiskSpaceWarnings } from "../commands/disk-space.js";
 import { progressBar, startProgress, warn, type Progress } from "../diagnostics.js";
 import { clusterNameOf, openRepositoryStorage } from "./repository-flags.js";
 import { bootstrapOf, requestOf, type RestoreFlags } from "./restore-flags.js";
-import { countsText, planRecord, planText, scopeText } from "./restore-report.js";
+import { countsText, planRecord, planText, rerunAdvice, scopeText } from "./restore-report.js";
 import { writeFailure, writeResultFile } from "./result-file.js";
 import { RUNTIME } from "./run-source.js";
 
@@ -196,7 +197,8 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const startMs = cli.now();
   const fenced = { forRestore: true, restoreId: plan.source.chosen.point.id, ...bulkOptions(context) };
   const client = scope.kind === "cluster" ? await context.anotherClient(fenced) : dependencies.client;
-  const { keys, warnings } = await applyRestore({ ...dependencies, client }, plan).catch((cause: unknown) => {
+  const applied = withDiskSpaceWarnings(cli, client.admin, progress, applyRestore({ ...dependencies, client }, plan));
+  const { keys, warnings } = await applied.catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);
     const advice = `the restore is incomplete: ${rerunAdvice(plan)}, unless another run has finished it`;
     throw new RheaError(code, `${message}; ${advice}`, { cause });
@@ -212,10 +214,4 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
 
 function bulkOptions(context: CommandContext): { timeoutMs: number; maxOutstanding: number } {
   return { timeoutMs: bulkTimeoutMs(context), maxOutstanding: MAX_OUTSTANDING };
-}
-
-/** Names the point, because a running agent has archived the incomplete state as the newest. */
-function rerunAdvice({ request, source }: RestorePlan): string {
-  const flag = { cluster: "", key: "", prefix: " --if-absent", keyspace: " --replace" }[request.scope.kind];
-  return `run it again with --id ${source.chosen.point.id}${request.onConflict === "refuse" ? flag : ""}`;
 }

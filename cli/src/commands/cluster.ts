@@ -15,11 +15,12 @@ import {
   type RegionRoute,
   type StoreInfo,
 } from "@rhea/client";
-import { healthText, scanRegions } from "@rhea/dashboard/cluster";
+import { healthText } from "@rhea/dashboard/cluster";
 import { NOT_CHECKED, NOT_PRIMARY, describeSlowCause, isLowOnSpace } from "@rhea/proto";
 import { warn } from "../diagnostics.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { rangeOf, type RangeOptions } from "./data.js";
+import { diskSpaceWarning } from "./disk-space.js";
 import { durationMs } from "./duration.js";
 import { sizeBytes } from "./size.js";
 import {
@@ -139,7 +140,8 @@ export async function stores(
 ): Promise<void> {
   const admin = await context.admin();
   const list = await admin.stores({ includeTombstones: options.all === true });
-  await warnOfFullDisks(context, list);
+  const warning = await diskSpaceWarning(admin, list);
+  if (warning !== undefined) warn(context, warning);
   if (options.stats === true) {
     const json = list.map((info) => ({ ...storeJson(info), ...storeStatsJson(info) }));
     return print(context, json, STORE_STATS_HEADERS, list.map(storeStatsRow));
@@ -161,15 +163,6 @@ export async function stores(
   ]);
   const headers = ["ID", "NAME", "ADDRESS", "STATE", "REGIONS", "LEADERS", "PENDING", "USED", "FREE", "HEARD", "DRAIN"];
   await print(context, list.map(storeJson), headers, rows);
-}
-
-async function warnOfFullDisks(context: CommandContext, list: readonly StoreInfo[]): Promise<void> {
-  const names = list.filter(({ stats }) => isLowOnSpace(stats)).map(({ store }) => store?.name);
-  if (names.length === 0) return;
-  const { health } = await scanRegions(await context.admin());
-  const full = health.filter(({ diskFull }) => diskFull).length;
-  const effect = full === 0 ? "" : `${full} of ${health.length} regions accept only reads and deletes, because `;
-  warn(context, `${effect}disk space is low on ${names.join(", ")}: expand the volumes, add stores or delete keys`);
 }
 
 function drainText(info: StoreInfo): string {

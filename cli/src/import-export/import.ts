@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import { RheaError, bytesText } from "@rhea/common";
 import { bulkTimeoutMs, optionalNumber, printText, type CommandContext } from "../commands/context.js";
 import type { BytesOptions } from "../commands/data.js";
+import { withDiskSpaceWarnings } from "../commands/disk-space.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { ForeignExports, type NumberedLine } from "./foreign-exports.js";
 import { readLines, type Line } from "./lines.js";
@@ -83,7 +84,8 @@ export async function importLines(
   const startMs = cli.now();
   const report = new ImportReport(context);
   try {
-    const queue = new WriteQueue(await context.client(), {
+    const client = await context.client();
+    const queue = new WriteQueue(client, {
       concurrency,
       isIfAbsent: options.ifAbsent === true,
       timeoutMs: bulkTimeoutMs(context),
@@ -96,7 +98,8 @@ export async function importLines(
     const isBase64 = options.base64 === true;
     const warn = (line: number, message: string) => report.progress.warn(`line ${line}: ${message}`, { line });
     const foreign = isBase64 || options.detect === false ? undefined : new ForeignExports(warn);
-    await queueLines(numberLines(chunks, foreign), queue, report, isBase64).finally(() => queue.drain());
+    const written = queueLines(numberLines(chunks, foreign), queue, report, isBase64).finally(() => queue.drain());
+    await withDiskSpaceWarnings(cli, client.admin, report.progress, written);
   } finally {
     report.progress.clear();
     opened?.stream.destroy();

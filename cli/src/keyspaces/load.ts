@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import { checkFit, loadKeyspace, type LoadSource } from "@rhea/etcd/files";
 import { KEYSPACE_LOAD_LIMITS, KeyspaceInfo, KeyspaceState, toBytes, type KeyspaceSettingsInit } from "@rhea/proto";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
+import { withDiskSpaceWarnings } from "../commands/disk-space.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { authToLoad, readPasswords, type AuthOptions } from "./load-auth.js";
 import { recordOf, warnIfInaccessible } from "./manage.js";
@@ -23,7 +24,8 @@ export async function runLoad(
   const settings = settingsOf(context.cli.cwd, name, options);
   const bumpRevision = numberWithin(options.bumpRevision, "--bump-revision", 1, KEYSPACE_LOAD_LIMITS.revision);
   const passwords = readPasswords(context.cli.cwd, options);
-  const { keyspaces } = await context.admin();
+  const admin = await context.admin();
+  const { keyspaces } = admin;
   requireNameUnused(await keyspaces.describe(name));
   const progress = startProgress(context);
   const { info, ...counts } = await openSource(progress)
@@ -38,9 +40,10 @@ export async function runLoad(
       const update = progressBar(context, progress, "loading keys");
       const onProgress = ({ keys }: { readonly keys: number }) =>
         update(keys, history?.versionCount ?? source.keyCount);
-      return interruptible(context.cli, ({ signal }) =>
+      const loaded = interruptible(context.cli, ({ signal }) =>
         loadKeyspace(keyspaces, name, { ...source, auth, history }, { settings, bumpRevision, signal, onProgress }),
       );
+      return withDiskSpaceWarnings(context.cli, admin, progress, loaded);
     })
     .finally(() => progress.clear());
   const leftOut = counts.leftOut === 0 ? "" : `; ${counts.leftOut} keys were left out, as their leases are gone`;

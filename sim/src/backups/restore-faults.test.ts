@@ -110,7 +110,13 @@ function injectFault(cluster: SmallCluster): void {
 }
 
 /** Starts `rheactl restore --id ID --replace` as a process of its own. `onProgress` sees every report. */
-function startRestore(cluster: SmallCluster, repository: Repository, id: string, onProgress: OnProgress) {
+function startRestore(
+  cluster: SmallCluster,
+  repository: Repository,
+  id: string,
+  onProgress: OnProgress,
+  revisionMargin?: number,
+) {
   const env = processEnvironment(cluster, "restore");
   const options = { pd: cluster.pd, forRestore: true, timeoutMs: 60_000 };
   const [client, fenced] = [createClient(options, env), createClient({ ...options, restoreId: id }, env)];
@@ -130,7 +136,7 @@ function startRestore(cluster: SmallCluster, repository: Repository, id: string,
       killed.resolve();
     });
   const restore = async () => {
-    const request = { selector: { id }, scope: { kind: "cluster" }, onConflict: "replace" } as const;
+    const request = { selector: { id }, scope: { kind: "cluster" }, onConflict: "replace", revisionMargin } as const;
     const plan = await planRestore(dependencies, request, await inspectTarget(client, request.scope));
     return (await applyRestore({ ...dependencies, client: fenced }, plan)).warnings;
   };
@@ -209,22 +215,25 @@ describe("a restore under faults", function () {
 
   it("replaces a keyspace that a killed run has created after the next one's plan @slow", () => killAtRandom(29));
 
-  it("continues a keyspace where it was killed, unless that load was of another point @slow", async () => {
+  it("continues a keyspace where it was killed, unless that load had another point or margin @slow", async () => {
     const { cluster, client, finalDigest } = await startTarget(1, 3);
-    const killAt = async (id: string, keys: number) => {
+    const killAt = async (id: string, keys: number, margin?: number) => {
       const reported: number[] = [];
-      await startRestore(cluster, repository, id, (label, done, kill) => {
+      const onProgress: OnProgress = (label, done, kill) => {
         if (label !== "restoring 2 keyspaces") return;
         reported.push(done);
         if (done >= keys) kill();
-      });
+      };
+      await startRestore(cluster, repository, id, onProgress, margin);
       const info = await finishCall(cluster, LIMIT_MS, client.admin.keyspaces.describe("large"));
       return { id: info?.id, batches: reported.length };
     };
-    const other = await killAt(points.later.id, 1_000);
+    const otherPoint = await killAt(points.later.id, 1_000, 5);
+    const otherMargin = await killAt(points.earlier.id, 1_000, 5);
     const first = await killAt(points.earlier.id, KEYSPACES.large - 1_000);
     const second = await killAt(points.earlier.id, Infinity);
-    assert.deepEqual([first.id === other.id, second.id === first.id], [false, true]);
+    assert.equal(new Set([otherPoint.id, otherMargin.id, first.id]).size, 3);
+    assert.equal(second.id, first.id);
     assert.ok(second.batches < KEYSPACES.large / KEYSPACE_LOAD_LIMITS.rows, `${second.batches} batches`);
     assert.equal(await finalDigest(), points.earlier.digest);
   });

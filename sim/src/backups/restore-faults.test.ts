@@ -25,7 +25,7 @@ const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes
 const KEYSPACES = { large: 9_000, small: 20 };
 const PHASES = ["restoring keys", "restoring 2 keyspaces", "comparing replicas"];
 const KILLS = 8;
-/** A comparison at a store that has crashed can take its whole timeout, because the simulated network sends no pings. */
+/** A comparison at a crashed store can take its whole timeout, because the simulated network sends no pings. */
 const LIMIT_MS = 2_000_000;
 
 type OnProgress = (label: string, done: number, kill: (withinMs?: number) => void) => void;

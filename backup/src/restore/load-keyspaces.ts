@@ -25,6 +25,7 @@ type Load = NonNullable<KeyspaceStep["load"]>;
 export interface LoadedKeyspace {
   readonly info: KeyspaceInfo;
   readonly revision: number;
+  readonly load: KeyspaceCreation;
 }
 
 export async function loadKeyspaces(
@@ -63,18 +64,16 @@ export async function discardLoads(
   loaded: readonly LoadedKeyspace[],
 ): Promise<void> {
   const { keyspaces } = dependencies.client.admin;
-  for (const { info } of loaded) {
+  for (const { info, load } of loaded) {
     const live = await keyspaces.describe(info.name);
-    if (live?.id !== info.id || live.state !== KeyspaceState.KEYSPACE_LOADING) continue;
-    const { id, name, owner, originId, settings } = live;
-    await keyspaces.create(name, {
-      forLoading: true,
-      replacesId: id,
-      owner,
-      originId: originId ?? id,
-      settings: settings ?? {},
-    });
+    if (live?.id === info.id && live.state === KeyspaceState.KEYSPACE_LOADING)
+      await keyspaces.create(info.name, { ...creationOf(load), replacesId: info.id });
   }
+}
+
+function creationOf({ contents, settings, owner }: KeyspaceCreation) {
+  const originId = contents.originId ?? contents.id;
+  return { forLoading: true, settings: { ...settings, ...LOADING_QUOTA }, owner, originId };
 }
 
 /** Identifies all that a load writes. The point stands for the keys, the leases and the remaining settings. */
@@ -105,7 +104,7 @@ async function createAndFill(
   // A failure leaves the keyspace closed for a rerun. Deleting it is unsafe, because a rerun may have opened it.
   await fill(dependencies, info, load, onKeys);
   // A replaced keyspace may have taken writes since the plan was made, and its revision must not go back.
-  return { info, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) };
+  return { info, load, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) };
 }
 
 /** Looks up the keyspace that now has the step's name. Throws if the plan did not allow for losing its data. */
@@ -148,16 +147,12 @@ async function createForLoading(
   load: KeyspaceCreation,
   loadId?: string,
 ) {
-  const { contents, owner } = load;
-  const settings = { ...load.settings, ...LOADING_QUOTA };
-  const originId = contents.originId ?? contents.id;
   for (let attempt = 1; ; attempt++) {
     const live = await describeExisting(dependencies, step);
     const replacesId = live?.state !== KeyspaceState.KEYSPACE_DELETING ? live?.id : undefined;
     if (replacesId === undefined) await deleteAndWait(dependencies, live);
     try {
-      const keyspace = { forLoading: true, settings, owner, originId, replacesId, loadId };
-      return await dependencies.client.admin.keyspaces.create(step.name, keyspace);
+      return await dependencies.client.admin.keyspaces.create(step.name, { ...creationOf(load), replacesId, loadId });
     } catch (thrown) {
       // Any client's call creates an absent `default`.
       if (RheaError.from(thrown).code !== "ALREADY_EXISTS" || attempt === CREATE_ATTEMPTS) throw thrown;

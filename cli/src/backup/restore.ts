@@ -197,7 +197,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const startMs = cli.now();
   const fenced = { forRestore: true, restoreId: plan.source.chosen.point.id, ...bulkOptions(context) };
   const client = scope.kind === "cluster" ? await context.anotherClient(fenced) : dependencies.client;
-  const applied = withDiskSpaceWarnings(cli, client.admin, progress, applyRestore({ ...dependencies, client }, plan));
+  const applied = withDiskSpaceWarnings(client.admin, progress, applyRestore({ ...dependencies, client }, plan));
   const { keys, warnings } = await applied.catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);
     const advice = `the restore is incomplete: ${rerunAdvice(plan)}, unless another run has finished it`;

@@ -6,7 +6,7 @@ import { withDiskSpaceWarnings } from "./disk-space.js";
 describe("bulk writes", () => {
   it("warn of each shortage of disk space once, and outlast a PD that is down", async () => {
     const checks = [[], ["a"], ["a"], "down", ["a"], ["a", "b"], [], ["a", "b"]];
-    const [work, warnings] = [deferred<string>(), [] as string[]];
+    const [work, warnings] = [deferred(), [] as string[]];
     let low: string | string[] | undefined;
     const admin = {
       async stores() {
@@ -15,12 +15,12 @@ describe("bulk writes", () => {
       },
       regions: async () => ({ routes: [], health: [{ diskFull: low?.length === 2 }] }),
     } as unknown as Admin;
-    const sleep = async () => {
-      low = checks.shift();
-      if (low === undefined) work.resolve("written");
-    };
+    async function* ticks() {
+      for (low of checks) yield;
+      work.resolve();
+    }
     const progress = { warn: (message: string) => void warnings.push(message.replace(/:.*/, "")) };
-    assert.equal(await withDiskSpaceWarnings({ sleep }, admin, progress, work.promise), "written");
+    await withDiskSpaceWarnings(admin, progress, work.promise, ticks);
     const both = "1 of 1 regions accept only reads and deletes, because disk space is low on a, b";
     assert.deepEqual(warnings, ["disk space is low on a", both, both]);
   });

@@ -1,9 +1,9 @@
 /** Warnings about stores that are low on disk space. */
+import { setInterval } from "node:timers/promises";
 import type { Admin, StoreInfo } from "@rhea/client";
 import { scanRegions } from "@rhea/dashboard/cluster";
 import { isLowOnSpace } from "@rhea/proto";
 import type { Progress } from "../diagnostics.js";
-import type { CliEnvironment } from "../environment.js";
 
 const CHECK_INTERVAL_MS = 5_000;
 
@@ -22,23 +22,23 @@ export async function diskSpaceWarning(admin: Admin, stores: readonly StoreInfo[
  * space before they fail, which is time in which the user can add some.
  */
 export async function withDiskSpaceWarnings<T>(
-  cli: Pick<CliEnvironment, "sleep">,
   admin: Admin,
   progress: Pick<Progress, "warn">,
   work: Promise<T>,
+  ticks = (signal: AbortSignal): AsyncIterable<unknown> => setInterval(CHECK_INTERVAL_MS, undefined, { signal }),
 ): Promise<T> {
   const done = new AbortController();
+  const check = async (): Promise<string | undefined> => diskSpaceWarning(admin, await admin.stores());
   const watch = async (): Promise<void> => {
-    for (let last: string | undefined; ;) {
-      await cli.sleep(CHECK_INTERVAL_MS, done.signal);
-      if (done.signal.aborted) return;
+    let last: string | undefined;
+    for await (const _ of ticks(done.signal)) {
       // The writes go on while PD is down.
       const warning = await check().catch(() => last);
-      if (warning !== undefined && warning !== last && !done.signal.aborted) progress.warn(warning);
+      done.signal.throwIfAborted();
+      if (warning !== undefined && warning !== last) progress.warn(warning);
       last = warning;
     }
   };
-  const check = async (): Promise<string | undefined> => diskSpaceWarning(admin, await admin.stores());
-  void watch();
+  watch().catch(() => undefined); // only the signal rejects it
   return work.finally(() => done.abort());
 }

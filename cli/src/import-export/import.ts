@@ -99,7 +99,7 @@ export async function importLines(
     const warn = (line: number, message: string) => report.progress.warn(`line ${line}: ${message}`, { line });
     const foreign = isBase64 || options.detect === false ? undefined : new ForeignExports(warn);
     const written = queueLines(numberLines(chunks, foreign), queue, report, isBase64).finally(() => queue.drain());
-    await withDiskSpaceWarnings(cli, client.admin, report.progress, written);
+    await withDiskSpaceWarnings(client.admin, report.progress, written);
   } finally {
     report.progress.clear();
     opened?.stream.destroy();

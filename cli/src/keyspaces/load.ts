@@ -43,7 +43,7 @@ export async function runLoad(
       const loaded = interruptible(context.cli, ({ signal }) =>
         loadKeyspace(keyspaces, name, { ...source, auth, history }, { settings, bumpRevision, signal, onProgress }),
       );
-      return withDiskSpaceWarnings(context.cli, admin, progress, loaded);
+      return withDiskSpaceWarnings(admin, progress, loaded);
     })
     .finally(() => progress.clear());
   const leftOut = counts.leftOut === 0 ? "" : `; ${counts.leftOut} keys were left out, as their leases are gone`;

@@ -142,6 +142,9 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
   if (pd.length + stores.length === 0) {
     throw new RheaError("INVALID_ARGUMENT", "options pd and stores: both are empty; at least one address is needed");
   }
+  if (options.restoreId !== undefined && (options.restoreId === "" || options.forRestore !== true)) {
+    throw new RheaError("INVALID_ARGUMENT", "option restoreId: expected a backup's name, together with forRestore");
+  }
   return Object.freeze({
     pd,
     stores,

@@ -113,6 +113,28 @@ describe("the restore gate", function () {
     assert.deepEqual([restore, restoredFrom], [null, "two"]);
   });
 
+  it("stops serving a restore's client once another restore has taken over @slow", async () => {
+    const { cluster, restorer, finish } = await start();
+    const clientOf = (restoreId: string) =>
+      createClient({ pd: cluster.pd, forRestore: true, restoreId }, processEnvironment(cluster, restoreId));
+    const [one, two] = [clientOf("one"), clientOf("two")];
+    await finish(restorer.admin.beginRestore("one"));
+    await finish(one.put("k", "one"));
+    await finish(restorer.admin.beginRestore("two", { force: true }));
+    await finish(two.put("k", "two"));
+    await assert.rejects(finish(one.put("k", "stale")), /no unfinished restore of that backup/);
+    assert.equal(String(await finish(two.get("k"))), "two");
+  });
+
+  it("refuses a restoreId that is empty or lacks forRestore", async () => {
+    const { cluster } = await start();
+    for (const options of [{ restoreId: "one" }, { restoreId: "", forRestore: true }])
+      assert.throws(() => createClient({ pd: cluster.pd, ...options }, processEnvironment(cluster, "d")), {
+        code: "INVALID_ARGUMENT",
+        message: /option restoreId/,
+      });
+  });
+
   it("is closed in a cluster created with awaitRestore, until its first restore ends @slow", async () => {
     const { client, finish, restartPd } = await start(() => true);
     await assert.rejects(finish(client.get("k")), RESTORING);

@@ -1,17 +1,19 @@
 /** Unmodified programs that were written for etcd, on a keyspace. Runs the built programs. */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { base64, call, post } from "./etcd-clients/json.js";
-import { PatroniCluster, hasPostgres } from "./etcd-clients/patroni.js";
-import { PACKAGES, PYTHON, hasPackages } from "./etcd-clients/python.js";
+import { PACKAGES, PatroniCluster, hasPostgres } from "./etcd-clients/patroni.js";
 import { KeyspaceCluster } from "./harness/keyspace-cluster.js";
 import { until } from "./harness/process.js";
 import { itWithEtcd } from "./harness/real-etcd.js";
 
 const WAIT_MS = 90_000;
+
+const PYTHON = process.env["OPENSTACK_PYTHON"] ?? "";
 
 describe("programs written for etcd (need .ci/install and .ci/env)", function () {
   this.timeout(400_000);
@@ -20,7 +22,7 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
   let endpoint = "";
 
   before(function () {
-    if (!hasPackages) this.skip();
+    if (!existsSync(PYTHON) || !existsSync(PACKAGES)) this.skip();
   });
 
   beforeEach(async () => {
@@ -111,7 +113,7 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
   it("etcd3gw and tooz read, watch, lock and track group members", async () => {
     const script = fileURLToPath(new URL("etcd-clients/openstack.py", import.meta.url));
     for (const library of ["etcd3gw", "tooz"]) {
-      const options = { env: { PYTHONPATH: PACKAGES }, timeout: WAIT_MS };
+      const options = { env: {}, timeout: WAIT_MS };
       assert.equal((await promisify(execFile)(PYTHON, [script, library, endpoint], options)).stdout, "ok\n");
     }
   });

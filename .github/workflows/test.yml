@@ -26,7 +26,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
+        node: ["26.10", "26"]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -49,7 +49,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20 # the oldest supported; .ci/install adds 24 and 26
+          node-version: 26 # .ci/install adds the image's
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: actions/setup-go@v6
         with:
           go-version-file: e2e/etcd-programs/go.mod

@@ -6,7 +6,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { freeAddresses } from "../harness/hand-cluster.js";
 import { isAlive, until } from "../harness/process.js";
-import { PACKAGES, PYTHON } from "./python.js";
+
+/** The distribution's, because an unprivileged user must be able to run it. */
+const PYTHON = "/usr/bin/python3";
+/** `.ci/env` sets the variable. */
+export const PACKAGES = process.env["PATRONI_PYTHONPATH"] ?? "";
 
 /** Debian 12 has PostgreSQL 15, and Ubuntu 24.04 has 16. */
 const POSTGRES_ROOT = "/usr/lib/postgresql";

@@ -1,7 +1,8 @@
 // etcd's own programs and a workload for its client, which .ci/install builds for the test Kubernetes and for the tests that compare keyspaces with etcd.
+// The modules stay at 3.6, the release of etcd that keyspaces report and are compared with.
 module rhea/e2e/etcd-programs
 
-go 1.26
+go 1.27
 
 require (
 	github.com/VividCortex/ewma v1.2.0 // indirect

@@ -1,7 +1,8 @@
 // Flux's own controllers, which `.ci/install flux` builds for the test that runs examples/gitops.
+// They stay at 1.9 until 1.10, whose dependencies could not all be downloaded, has been built and tested.
 module rhea/e2e/flux-programs
 
-go 1.26.0
+go 1.27
 
 tool (
 	github.com/fluxcd/kustomize-controller

@@ -1,6 +1,6 @@
 module rhea/e2e/clients/driver
 
-go 1.24
+go 1.27
 
 require rhea/clients/go v0.0.0
 

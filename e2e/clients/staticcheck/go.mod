@@ -1,7 +1,7 @@
 // The linter of the Go client, which .ci/install builds.
 module rhea/e2e/clients/staticcheck
 
-go 1.26.0
+go 1.27
 
 tool honnef.co/go/tools/cmd/staticcheck
 

@@ -1,5 +1,5 @@
 # Builds the image for amd64 or arm64, on either and without emulation. See images/README.md.
-ARG NODE_IMAGE=docker.io/library/node:24.16.0-bookworm-slim
+ARG NODE_IMAGE=docker.io/library/node:26.10.0-bookworm-slim
 ARG BASE_IMAGE=gcr.io/distroless/cc-debian13
 
 # Docker's legacy builder sets no BUILDPLATFORM or TARGETARCH.

@@ -187,6 +187,7 @@ export default defineConfig({
     "max-lines": ["error", { max: 600 }],
     "no-constant-condition": ["error", { checkLoops: "allExceptWhileTrue" }],
     "no-unused-vars": ["error", { argsIgnorePattern: "^_", varsIgnorePattern: "^_" }],
+    "rhea/await-property": "error",
     "rhea/comment-width": ["error", 120],
     "rhea/max-lines-per-function": ["error", 70],
     "typescript/require-array-sort-compare": "off",

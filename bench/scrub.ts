@@ -53,7 +53,7 @@ async function measureStart(directory: string): Promise<void> {
 function scrubberThreads(pids: Iterable<number>): Map<string, string> {
   const threads = [...pids].flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((tid) => `${pid}/task/${tid}`));
   const found = threads.filter((thread) => readFileSync(`/proc/${thread}/comm`, "utf8") === "scrubber\n");
-  if (found.length === 0) throw new Error("no thread is named scrubber: this benchmark needs Linux and Node 24");
+  if (found.length === 0) throw new Error("no thread is named scrubber: this benchmark needs Linux");
   return new Map(found.map((thread) => [thread, thread]));
 }
 

@@ -4,7 +4,6 @@ import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { collect } from "@rhea/testkit";
 import { suiteCluster, untilAllApplied } from "./harness/local-cluster.js";
 import { killAll, PROGRAMS, run } from "./harness/process.js";
 
@@ -32,7 +31,7 @@ describe("rheactl export and import", function () {
     await kv.putAll(entries);
     await kv.put("0", "expires", { ttlMs: HOUR_MS });
     await Promise.all(sequences.map(({ key, next }) => kv.getSequence(key, next)));
-    assert.deepEqual(await collect(kv.sequences({ prefix: "n/21" })), sequences.slice(1_101, 1_201));
+    assert.deepEqual(await Array.fromAsync(kv.sequences({ prefix: "n/21" })), sequences.slice(1_101, 1_201));
     assert.equal(await rheactl("export", "--prefix", "a"), '{"key":"a","value":""}\n{"sequence":"a","next":3}\n');
 
     const file = join(cluster.folder, "export.jsonl");
@@ -43,7 +42,7 @@ describe("rheactl export and import", function () {
       assert.equal(await rheactl("export"), "");
       await rheactl("import", file);
       assert.deepEqual(await kv.scan({ start: "a" }), entries);
-      assert.deepEqual(await collect(kv.sequences()), sequences);
+      assert.deepEqual(await Array.fromAsync(kv.sequences()), sequences);
       const ttlMs = (await kv.ttl("0")) ?? 0;
       assert.ok(ttlMs > HOUR_MS / 2 && ttlMs <= HOUR_MS, String(ttlMs));
     }

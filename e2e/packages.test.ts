@@ -1,9 +1,7 @@
 /** The tarballs of `npm run packages`, each installed alone in an empty folder. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
-import { resolve } from "node:path";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
 import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
 import { checkDashboard } from "./harness/dashboard.js";
@@ -13,9 +11,6 @@ import { INSTALL, NO_REGISTRY, packedTarballs } from "./harness/release.js";
 import { checkS3Client } from "./harness/s3-client.js";
 
 const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
-/** npm has their programs, for Linux. */
-const NODES = process.platform === "linux" ? ["20.19.0", "22.12.0", "24.0.0"] : [];
-const NODE_CACHE = resolve(process.env["XDG_CACHE_HOME"] ?? `${homedir()}/.cache`, "rhea-test-nodes");
 
 /**
  * Plain JavaScript, which the compiler checks too. A line that is expected to be wrong shows that the types are not
@@ -73,38 +68,20 @@ describe("npm run packages", function () {
   }
   const node = (folder: string, ...args: string[]) => exec(folder, process.execPath, ...args);
 
-  /** Installs a Node once, into the user's cache directory. */
-  function installNode(wanted: string): string {
-    const [folder, name] = [`node-${wanted}`, `node-linux-${process.arch}`];
-    const cached = `${NODE_CACHE}/${name}-${wanted}`;
-    if (existsSync(cached)) return cached;
-    mkdirSync(at(folder));
-    const { status, said } = exec(folder, "npm", ...INSTALL, `${name}@${wanted}`);
-    assert.equal(status, 0, said);
-    mkdirSync(NODE_CACHE, { recursive: true });
-    copyFileSync(at(folder, "node_modules", name, "bin/node"), `${cached}.${process.pid}`);
-    renameSync(`${cached}.${process.pid}`, cached);
-    return cached;
-  }
-
-  async function useAll(program: string): Promise<void> {
-    rmSync(at("raft/data"), { recursive: true, force: true });
-    const raft = exec("raft", program, "main.mjs", ...(await freeAddresses(1)));
-    assert.deepEqual({ program, ...raft }, { program, status: 0, said: "INVALID_ARGUMENT\n" });
-    assert.deepEqual(
-      { program, ...exec("embedded", program, "main.mjs") },
-      { program, status: 0, said: "1 true true 3\n" },
-    );
-    const rheactl = (...args: string[]) => exec("rheactl", program, "node_modules/.bin/rheactl", ...args).said;
+  async function useAll(): Promise<void> {
+    const raft = node("raft", "main.mjs", ...(await freeAddresses(1)));
+    assert.deepEqual(raft, { status: 0, said: "INVALID_ARGUMENT\n" });
+    assert.deepEqual(node("embedded", "main.mjs"), { status: 0, said: "1 true true 3\n" });
+    const rheactl = (...args: string[]) => node("rheactl", "node_modules/.bin/rheactl", ...args).said;
     assert.equal(rheactl("--version"), `${version}\n`);
     // These load their code when they are called.
     assert.match(rheactl("--pd", "127.0.0.1:1", "--timeout", "100", "get", "a"), /^error DEADLINE_EXCEEDED: /);
     assert.match(rheactl("offline", "log", "verify", "nowhere"), /^error (?!INTERNAL)\w+: .*nowhere/);
     assert.match(rheactl("offline", "procedures", "../embedded/move.mjs"), /^move +1 /m);
-    await checkS3Client(at("rheactl/node_modules/.bin/rheactl"), program);
+    await checkS3Client(at("rheactl/node_modules/.bin/rheactl"));
   }
 
-  it("writes tarballs that work alone on Node 20, 22 and 24, with their types (skipped if no registry answers) @long", async function () {
+  it("writes tarballs that work alone, with their types (skipped if no registry answers) @long", async function () {
     const tarballs = packedTarballs(at());
     for (const name of [...Object.keys(PROGRAMS), "rheactl"]) {
       mkdirSync(at(name));
@@ -116,7 +93,7 @@ describe("npm run packages", function () {
     await checkDashboard(at("rheactl/node_modules/.bin/rheactl"), ["--pd", ...(await freeAddresses(1)), "dashboard"]);
     for (const [name, code] of Object.entries(PROGRAMS)) writeFileSync(at(name, "main.mjs"), code);
     copyFileSync(inClone("examples/procedures/move.mjs"), at("embedded/move.mjs"));
-    for (const program of [process.execPath, ...NODES.map(installNode)]) await useAll(program);
+    await useAll();
 
     const flags = ["--noEmit", "--strict", "--allowJs", "--checkJs", "--module", "nodenext"];
     const types = ["--types", "node", "--typeRoots", inClone("node_modules/@types")];

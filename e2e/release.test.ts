@@ -78,9 +78,9 @@ for (const { title, registry, path } of RELEASES)
       }
     });
 
-    it("lists conda-forge's Node 24 in its SBOM, whichever Node built it", () => {
+    it("lists conda-forge's Node 26 in its SBOM, whichever Node built it", () => {
       const sbom = readFileSync(join(folder, `${ARCHIVE}.cdx.json`), "utf8");
-      assert.match(sbom, /"pkg:conda\/nodejs@(24\.[\d.]+)".*"pkg:generic\/node@\1"/s);
+      assert.match(sbom, /"pkg:conda\/nodejs@(26\.[\d.]+)".*"pkg:generic\/node@\1"/s);
     });
 
     it("has a manifest that names the image", () => {

@@ -1,13 +1,14 @@
-/** `rhea-store` and `rhea-pd`, which run the server as a child process. */
+/** `rhea-store` and `rhea-pd`, which start Node again with the environment of a server. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
 import { until } from "./harness/process.js";
 
-describe("a server ends with its launcher:", function () {
+describe("a server is the process that its command started:", function () {
   this.timeout(60_000);
   const at = folderPerTest();
   let runningGroup: number | undefined;
@@ -26,8 +27,8 @@ describe("a server ends with its launcher:", function () {
         runningGroup = launcher.pid;
         const isServing = () => fetch(`http://${status}/metrics`, { method: "HEAD" }).then(Boolean, () => false);
         await until("the server listens", isServing);
+        assert.match(readFileSync(`/proc/${launcher.pid}/environ`, "utf8"), /\bUV_THREADPOOL_SIZE=16\0/);
         launcher.kill(signal);
-        // The server shares the launcher's output, which closes only when both have ended.
         const outcome = await once(launcher, "close");
         runningGroup = undefined;
         assert.deepEqual(outcome, signal === "SIGKILL" ? [null, signal] : [0, null]);

@@ -1,21 +1,13 @@
 // Decides which Node goes into the image.
 import { spawnSync } from "node:child_process";
-import { requireNode } from "../scripts/setup.mjs";
+import { nodeRefusal } from "../scripts/node-version.mjs";
 import { pinnedNode } from "./pinned-node.mjs";
 
 /** What to do about a Node that an image should not contain. */
 export const NAME_A_NODE = "name an official build of a supported Node with --node PATH";
 
 /** @type {Readonly<Record<number, string>>} by major version, from Node's release schedule */
-const END_OF_LIFE = {
-  20: "2026-04-30",
-  21: "2024-06-01",
-  22: "2027-04-30",
-  23: "2025-06-01",
-  24: "2028-04-30",
-  25: "2026-06-01",
-  26: "2029-04-30",
-};
+const END_OF_LIFE = { 26: "2029-04-30" };
 const DESCRIBE = "JSON.stringify({ path: process.execPath, version: process.versions.node, config: process.config })";
 
 /**
@@ -62,10 +54,7 @@ function inspect(program, env) {
   if (builtin !== undefined)
     throw new Error(`${program} loads builtins from disk (${builtin}), so it would abort in a pod: ${NAME_A_NODE}`);
   const { path, version } = JSON.parse(stdout);
-  try {
-    requireNode(version);
-  } catch (cause) {
-    throw new Error(`${program} is Node ${version}, which is too old for Rhea: ${NAME_A_NODE}`, { cause });
-  }
+  if (nodeRefusal(version) !== undefined)
+    throw new Error(`${program} is Node ${version}, which is too old for Rhea: ${NAME_A_NODE}`);
   return { path, version };
 }

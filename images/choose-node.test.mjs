@@ -23,20 +23,20 @@ describe("the image's Node", () => {
   }
 
   it("is the named one, with a warning only after its end of life", () => {
-    const node = fakeNode("20.20.0");
-    assert.deepEqual(choose(node, "2026-04-30"), { path: "/real/node", version: "20.20.0", warnings: "" });
-    assert.match(choose(node, "2026-05-01").warnings, /Node 20\.20\.0 .* end of life on 2026-04-30/);
+    const node = fakeNode("26.20.0");
+    assert.deepEqual(choose(node, "2029-04-30"), { path: "/real/node", version: "26.20.0", warnings: "" });
+    assert.match(choose(node, "2029-05-01").warnings, /Node 26\.20\.0 .* end of life on 2029-04-30/);
   });
 
   it("is refused if it is missing, is not Node, or is too old", () => {
     assert.throws(() => choose(inFolder("absent")), /absent does not run as Node \(.*ENOENT/);
     assert.throws(() => choose(script("other", "echo bad flag >&2; exit 2")), /does not run as Node \(bad flag\)/);
-    assert.throws(() => choose(fakeNode("18.20.4")), /Node 18\.20\.4, which is too old/);
+    assert.throws(() => choose(fakeNode("24.16.0")), /Node 24\.16\.0, which is too old/);
   });
 
   it("is refused if it loads builtins from disk", () => {
     const defines = ["NODE_SHARED_BUILTIN_UNDICI_UNDICI_PATH=/usr/share/undici.js"];
-    const node = fakeNode("24.0.0", { target_defaults: { defines } });
+    const node = fakeNode("26.11.0", { target_defaults: { defines } });
     assert.throws(() => choose(node), /loads builtins from disk \(\/usr\/share\/undici\.js\)/);
   });
 
@@ -46,7 +46,7 @@ describe("the image's Node", () => {
     });
     const { execPath } = process;
     // The real one may be a distribution's build, which is refused.
-    beforeEach(() => (process.execPath = fakeNode("22.1.0")));
+    beforeEach(() => (process.execPath = fakeNode("26.11.0")));
     afterEach(() => (process.execPath = execPath));
 
     it("is the pinned one, which is downloaded once", () => {
@@ -59,7 +59,7 @@ describe("the image's Node", () => {
     });
 
     it("is the running one without micromamba, with the cause, its support and what to do", () => {
-      assert.match(choose().warnings, /install micromamba\nusing Node 22\.1\.0 .* until 2027-04-30.* --node PATH/);
+      assert.match(choose().warnings, /install micromamba\nusing Node 26\.11\.0 .* until 2029-04-30.* --node PATH/);
     });
 
     it("is not cached after a failed download", () => {

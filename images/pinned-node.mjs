@@ -6,16 +6,17 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { condaPackages } from "./licences.mjs";
 
-export const PINNED_VERSION = "24.16.0";
+export const PINNED_VERSION = "26.10.0";
 
 /**
  * Node and every library that it loads except glibc, as `name=version=build` for linux-64. README.md says how to update
  * them.
  */
 const PACKAGES = [
-  `nodejs=${PINNED_VERSION}=h3d65ac4_0`,
+  `nodejs=${PINNED_VERSION}=ha5cdc1e_0`,
   "c-ares=1.34.8=hebe6cf0_2",
   "icu=78.3=py310h44b86e0_2",
+  "libabseil=20260526.0=cxx17_h0dc7533_3",
   "libbrotlicommon=1.2.1=h39a168f_0",
   "libbrotlidec=1.2.1=ha411449_0",
   "libbrotlienc=1.2.1=h018ffa1_0",

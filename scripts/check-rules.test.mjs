@@ -65,6 +65,7 @@ describe("rules: lint @slow", function () {
   const always = /** @type {const} */ ([
     ["an old feature level", "export const f = (featureLevel: number) => featureLevel >= 9;", /no-old-level/],
     ["a constant for one", "export const TTL_LEVEL = 4;", /no-old-level/],
+    ["a property that is not awaited", "void fc.assert(property);", /await-property/],
     ["a floating promise", "Promise.resolve(1);", /no-floating-promises/],
     ["an unsafe use of any", 'export const n: number = JSON.parse("1");', /no-unsafe-assignment/],
     ["a needless exception", "// oxlint-disable-line no-console", /Unused oxlint-disable/],

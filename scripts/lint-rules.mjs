@@ -59,9 +59,19 @@ const noInstanceofError = {
   }),
 };
 
+/** @type {Rule} Also in scripts, which no-floating-promises does not cover. */
+const awaitProperty = {
+  create: (context) => ({
+    ":not(AwaitExpression) > CallExpression[callee.object.name='fc'][callee.property.name='assert']"(node) {
+      context.report({ node, message: "Await fc.assert, or the test passes whatever happens." });
+    },
+  }),
+};
+
 export default {
   meta: { name: "rhea" },
   rules: {
+    "await-property": awaitProperty,
     "comment-width": commentWidth,
     "no-instanceof-error": noInstanceofError,
     "no-old-level": noOldLevel,

@@ -4,6 +4,7 @@
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { nodeRefusal } from "./node-version.mjs";
 import { buildIsStale, runBuild } from "./setup/build.mjs";
 import { commandsAreMissing, installIsStale, linkCommands, runInstall } from "./setup/install.mjs";
 import { withLock } from "./setup/lock.mjs";
@@ -11,23 +12,6 @@ import { SetupError } from "./setup/setup-error.mjs";
 
 /** The root of the repository. */
 export const ROOT = fileURLToPath(new URL("..", import.meta.url)).replace(/[/\\]$/, "");
-
-const OLDEST_NODE = { major: 20, minor: 19 };
-
-/**
- * Refuses a Node that is too old for the dependencies.
- *
- * @param {string} version as `process.versions.node` has it
- * @throws {SetupError}
- */
-export function requireNode(version) {
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  if (major > OLDEST_NODE.major || (major === OLDEST_NODE.major && minor >= OLDEST_NODE.minor)) return;
-  throw new SetupError(
-    `this is Node ${version}`,
-    `install Node ${OLDEST_NODE.major}.${OLDEST_NODE.minor} or later, then try again`,
-  );
-}
 
 /**
  * Installs and builds what is missing or stale. Safe to run twice at once: the second waits for the first. All its
@@ -38,7 +22,6 @@ export function requireNode(version) {
  * @throws {SetupError} with the cause and the next step
  */
 export async function setup({ root = ROOT, build = true, scope = "all" } = {}) {
-  requireNode(process.versions.node);
   if (installIsStale(root) === undefined && !commandsAreMissing(root) && !(build && buildIsStale(root, scope))) return;
   await withLock(root, async () => {
     const reason = installIsStale(root);
@@ -54,13 +37,20 @@ export async function setup({ root = ROOT, build = true, scope = "all" } = {}) {
  * @param {Parameters<typeof setup>[0]} [options]
  */
 export async function setupOrExit(options) {
+  const refusal = nodeRefusal(process.versions.node);
+  if (refusal !== undefined) exit(refusal);
   try {
     await setup(options);
   } catch (error) {
     if (!(error instanceof SetupError)) throw error;
-    process.stderr.write(`${error.message}\n`);
-    process.exit(1);
+    exit(error.message);
   }
+}
+
+/** @param {string} message */
+function exit(message) {
+  process.stderr.write(`${message}\n`);
+  process.exit(1);
 }
 
 if (process.argv[1] && realpathSync(process.argv[1]) === realpathSync(fileURLToPath(import.meta.url))) {

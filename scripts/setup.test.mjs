@@ -20,7 +20,7 @@ import module from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { ROOT, requireNode } from "./setup.mjs";
+import { ROOT } from "./setup.mjs";
 import { buildIsStale, runBuild } from "./setup/build.mjs";
 import { commandsAreMissing, installIsStale } from "./setup/install.mjs";
 import { withLock } from "./setup/lock.mjs";
@@ -43,15 +43,6 @@ describe("setup", () => {
   });
   afterEach(() => {
     rmSync(root, { recursive: true, force: true });
-  });
-
-  describe("Node", () => {
-    it("refuses a Node before 20.19, saying what to install", () => {
-      for (const version of ["18.20.4", "20.18.3"]) {
-        assert.throws(() => requireNode(version), new RegExp(`this is Node ${version}[^]*install Node 20.19 or later`));
-      }
-      for (const version of ["20.19.0", "22.1.0", "24.0.0"]) requireNode(version);
-    });
   });
 
   describe("install", () => {

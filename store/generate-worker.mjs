@@ -12,7 +12,7 @@ const { outputFiles } = buildSync({
   bundle: true,
   write: false,
   platform: "node",
-  target: "node20",
+  target: "node26",
   conditions: ["rhea-source"],
   minifyWhitespace: true,
 });

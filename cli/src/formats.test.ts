@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse, parseAllDocuments } from "yaml";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient, StoreInfo, StoreKept } from "@rhea/client";
@@ -19,10 +19,10 @@ const withAdmin = (admin: Partial<Admin>) => ({
 });
 
 describe("output for programs", () => {
-  it("says the same in YAML as in JSON, to readers of YAML 1.1 and 1.2 @slow", () => {
+  it("says the same in YAML as in JSON, to readers of YAML 1.1 and 1.2 @slow", async () => {
     const tricky = fc.constantFrom("no", "1:30", "0o7", "~", " a\n\n", "\u2028", "\x85", "\x7f", "---", "2026-01-01");
     const texts = fc.array(fc.oneof(tricky, fc.string({ unit: "binary" })));
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (list) => {
         const value = { list, labels: { on: "x" }, absent: undefined, again: list };
         const yaml = renderDocument("yaml", value);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeVersion } from "@rhea/common";
 import { parseVersion } from "./version.js";
 
 describe("a version", () => {
-  it("keeps its cluster and revision", () => {
+  it("keeps its cluster and revision", async () => {
     const positive = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
-    fc.assert(
+    await fc.assert(
       fc.property(positive, positive, (clusterId, revision) => {
         assert.deepEqual(parseVersion(encodeVersion(clusterId, revision), "v"), { clusterId, revision });
       }),

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { joinAddress, splitAddress } from "./address.js";
 
 describe("host:port", () => {
-  it("splits into what was joined", () => {
-    fc.assert(
+  it("splits into what was joined", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6()), fc.nat(65_535), (host, port) => {
         assert.deepEqual(splitAddress(joinAddress(host, port)), { host, port });
       }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { crc32 as zlibCrc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toLatin1 } from "./bytes.js";
 import { crc32, crc32OfLatin1 } from "./crc32.js";
 
@@ -14,9 +14,9 @@ describe("CRC-32", () => {
     }
   });
 
-  it("is zlib's for any bytes and any seed, and for a string that stands for them", () => {
+  it("is zlib's for any bytes and any seed, and for a string that stands for them", async () => {
     const seed = fc.integer({ min: 0, max: 2 ** 32 - 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), seed, (bytes, from) => {
         assert.equal(crc32(bytes, from), zlibCrc32(bytes, from));
         assert.equal(crc32OfLatin1(toLatin1(bytes)), zlibCrc32(bytes));

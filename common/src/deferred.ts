@@ -9,12 +9,7 @@ export interface Deferred {
 
 /** Like `Promise.withResolvers`, except that a rejection is never reported as unhandled. */
 export function deferred(): Deferred {
-  let resolve: () => void = () => undefined;
-  let reject: (error: RheaError) => void = () => undefined;
-  const promise = new Promise<void>((onResolve, onReject) => {
-    resolve = onResolve;
-    reject = onReject;
-  });
-  promise.catch(() => undefined);
-  return { promise, resolve, reject };
+  const result: PromiseWithResolvers<void> = Promise.withResolvers();
+  result.promise.catch(() => undefined);
+  return result;
 }

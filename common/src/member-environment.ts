@@ -7,7 +7,7 @@ export const MEMBER_ENVIRONMENT = {
   UV_THREADPOOL_SIZE: "16",
   // Otherwise glibc never returns the freed buffers of large values: about 150 MiB after a burst.
   GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
-  // A young generation of 16 MiB, or 64 from Node 23 on, costs memory and saves no time.
+  // A larger young generation costs memory and saves no time.
   NODE_OPTIONS: "--max-semi-space-size=8",
 } as const;
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isInRange } from "./bytes.js";
 import type { Rng } from "./env.js";
 import { RangeTree } from "./range-tree.js";
@@ -13,9 +13,9 @@ function createRandom(seed: number): Rng {
 }
 
 describe("a tree of ranges", () => {
-  it("finds exactly those that hold a key, whatever was added and deleted @slow", () => {
+  it("finds exactly those that hold a key, whatever was added and deleted @slow", async () => {
     const step = fc.record({ start: key, end: key, drop: fc.option(fc.nat()), asked: key });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
         const tree = new RangeTree<(typeof steps)[number]>(createRandom(steps.length));
         const all: typeof steps = [];

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toLatin1 } from "./bytes.js";
 import { RheaError } from "./errors.js";
 import { decodeRowBlock, encodeRowBlock, type RowChange } from "./row-block.js";
@@ -16,8 +16,10 @@ const row = fc.oneof(
 );
 
 describe("row blocks", () => {
-  it("decode to the rows that were encoded", () => {
-    fc.assert(fc.property(fc.array(row), (rows) => assert.deepEqual([...decodeRowBlock(encodeRowBlock(rows))], rows)));
+  it("decode to the rows that were encoded", async () => {
+    await fc.assert(
+      fc.property(fc.array(row), (rows) => assert.deepEqual([...decodeRowBlock(encodeRowBlock(rows))], rows)),
+    );
   });
 
   it("keep the layout of version 1", () => {
@@ -34,8 +36,8 @@ describe("row blocks", () => {
     );
   });
 
-  it("are refused if they end within a row", () => {
-    fc.assert(
+  it("are refused if they end within a row", async () => {
+    await fc.assert(
       fc.property(row, fc.nat(), (only, at) => {
         const block = encodeRowBlock([only]);
         assert.throws(() => [...decodeRowBlock(block.subarray(0, 2 + (at % (block.length - 2))))], /is truncated/);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TRACE_BYTES, traceparentAt, writeTrace } from "./traceparent.js";
 
 const [TRACE, PARENT] = ["4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"];
@@ -26,8 +26,8 @@ describe("a traceparent", () => {
       assert.equal(logged(given), undefined, given);
   });
 
-  it("is logged as hex digits or not at all, whatever bytes a client sends", () => {
-    fc.assert(
+  it("is logged as hex digits or not at all, whatever bytes a client sends", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80, size: "max" }), fc.nat(3), (traces, at) =>
         assert.match(traceparentAt(traces, at) ?? VALID, /^00-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}$/),
       ),

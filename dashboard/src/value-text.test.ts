@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { renderValue } from "./value-text.js";
 
 describe("rendering a value", () => {
-  it("indents JSON as JSON.stringify does", () => {
-    fc.assert(
+  it("indents JSON as JSON.stringify does", async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
         assert.deepEqual(renderValue(Buffer.from(JSON.stringify(value))), {
           format: "json",

@@ -105,7 +105,7 @@ describe("a cluster that is abused", function () {
       const passed: string[] = [];
       for (const method of METHODS) {
         let code = await send(caller, method, validRequest);
-        // On Node 24 a refusal now and then takes its connection with it. That is no answer either way.
+        // A refusal now and then takes its connection with it. That is no answer either way.
         for (let left = 3; code === "UNAVAILABLE" && left > 0; left--) code = await send(caller, method, validRequest);
         if (code !== "PERMISSION_DENIED") passed.push(method.path.slice("/rhea.".length));
       }

@@ -18,7 +18,7 @@ const PAGES = [
 ];
 const TSC = inClone("node_modules/@typescript/native/bin/tsc");
 const STRICT = ["--strict", "--noUncheckedIndexedAccess", "--skipLibCheck", "--ignoreConfig"];
-const FOR_NODE = ["--module", "nodenext", "--target", "es2023", "--lib", "es2023", "--types", "node"];
+const FOR_NODE = ["--module", "nodenext", "--target", "es2025", "--lib", "es2025", "--types", "node"];
 /** Printed before each snippet. */
 const SEPARATOR = "--- line ";
 

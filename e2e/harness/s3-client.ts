@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { listenOnLoopback } from "@rhea/testkit";
 
 /** Checks that an installed rheactl finds its bundle of the AWS SDK, and that the SDK prints no warning. */
-export async function checkS3Client(rheactl: string, node = process.execPath): Promise<void> {
+export async function checkS3Client(rheactl: string): Promise<void> {
   const server = createServer((_request, response) =>
     response.writeHead(404).end("<Error><Code>NoSuchBucket</Code></Error>"),
   );
@@ -17,7 +17,7 @@ export async function checkS3Client(rheactl: string, node = process.execPath): P
     AWS_EC2_METADATA_DISABLED: "true",
     RHEA_CACHE_DIR: "",
   };
-  const listing = promisify(execFile)(node, [rheactl, "backup", "list", "--from", "s3://bucket"], { env });
+  const listing = promisify(execFile)(process.execPath, [rheactl, "backup", "list", "--from", "s3://bucket"], { env });
   await assert
     .rejects(listing, { stderr: /^error NOT_FOUND: .*bucket does not exist.*\n$/ })
     .finally(() => server.close());

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { checkLinearizable } from "./linearizable.js";
 import { type Grant, type LockOp, type LockResult, lockModel } from "./models/lock.js";
 import { type RegisterOp, type RegisterResult, registerModel } from "./models/register.js";
@@ -175,8 +175,8 @@ function isLinearizableByDefinition(operations: readonly RegisterOperation[]): b
 }
 
 describe("history: linearizability of random histories", () => {
-  it("accepts every sequential history", () => {
-    fc.assert(
+  it("accepts every sequential history", async () => {
+    await fc.assert(
       fc.property(fc.array(opArb(["a", "b"]), { maxLength: 60 }), (ops) => {
         const answers = answersOf(ops);
         const timed = ops.map((op, at) => ({ op, from: at, to: at + 0.5, result: answers[at]! }));
@@ -185,7 +185,7 @@ describe("history: linearizability of random histories", () => {
     );
   });
 
-  it("accepts every history whose answers came from one instant inside each operation", () => {
+  it("accepts every history whose answers came from one instant inside each operation", async () => {
     const slackArb = fc.double({ min: 0.01, max: 6, noNaN: true });
     const callArb = fc.record({
       op: opArb(["a", "b", "c"]),
@@ -193,7 +193,7 @@ describe("history: linearizability of random histories", () => {
       after: slackArb,
       fate: fc.constantFrom("answered", "answered", "answered", "applied but open", "lost"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(callArb, { maxLength: 60 }), (calls) => {
         const applied = calls.map((call, at) => ({ ...call, at })).filter(({ fate }) => fate !== "lost");
         const answers = answersOf(applied.map(({ op }) => op));
@@ -209,7 +209,7 @@ describe("history: linearizability of random histories", () => {
     );
   });
 
-  it("refuses every sequential history of unique writes with a stale read put in", () => {
+  it("refuses every sequential history of unique writes with a stale read put in", async () => {
     const arb = fc
       .integer({ min: 2, max: 40 })
       .chain((writes) => fc.record({ after: fc.integer({ min: 1, max: writes - 1 }), writes: fc.constant(writes) }))
@@ -220,7 +220,7 @@ describe("history: linearizability of random histories", () => {
           writes: fc.constant(writes),
         }),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(arb, ({ writes, after, stale }) => {
         const timed: Timed[] = Array.from({ length: writes }, (_, at) => ({
           op: { kind: "put", key: "k", value: `v${at}` },
@@ -235,7 +235,7 @@ describe("history: linearizability of random histories", () => {
     );
   });
 
-  it("agrees with the definition on small histories with any answers @slow", () => {
+  it("agrees with the definition on small histories with any answers @slow", async () => {
     const callArb = fc.record({
       op: opArb(["k"]),
       from: fc.integer({ min: 0, max: 8 }),
@@ -245,7 +245,7 @@ describe("history: linearizability of random histories", () => {
     });
     let accepted = 0;
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(callArb, { minLength: 1, maxLength: 6 }), (calls) => {
         const answers = answersOf(calls.map(({ op }) => op));
         const timed = calls.map(({ op, from, length, result, honest }, at) => ({
@@ -265,9 +265,9 @@ describe("history: linearizability of random histories", () => {
     assert.ok(accepted > 100 && refused > 100, `${accepted} accepted, ${refused} refused: the generator is one-sided`);
   });
 
-  it("checks 10,000 operations of 32 clients over 100 keys within 2 s @slow", function () {
+  it("checks 10,000 operations of 32 clients over 100 keys within 2 s @slow", async function () {
     this.timeout(2_000);
-    const [calls] = fc.sample(
+    const [calls] = await fc.sample(
       fc.array(
         fc.record({
           op: opArb(Array.from({ length: 100 }, (_, key) => `k${key}`)),
@@ -275,7 +275,7 @@ describe("history: linearizability of random histories", () => {
         }),
         { minLength: 10_000, maxLength: 10_000, size: "max" },
       ),
-      1,
+      { numRuns: 1 },
     );
     const answers = answersOf(calls!.map(({ op }) => op));
     const timed = calls!.map(({ op, slack }, at) => ({
@@ -289,8 +289,8 @@ describe("history: linearizability of random histories", () => {
 });
 
 describe("history: linearizability of random histories of a lock", () => {
-  it("accepts whatever one lock answers, also if leases end and grants go unheard @slow", () => {
-    fc.assert(
+  it("accepts whatever one lock answers, also if leases end and grants go unheard @slow", async () => {
+    await fc.assert(
       fc.property(fc.array(lockEventArb, { maxLength: 60, size: "max" }), (events) => {
         assert.deepEqual(checkLinearizable(operationsOf(lockCallsOf(events)), lockModel), { ok: true });
       }),
@@ -298,8 +298,8 @@ describe("history: linearizability of random histories of a lock", () => {
     );
   });
 
-  it("refuses each of them once a holder counts on its lease after the next grant @slow", () => {
-    fc.assert(
+  it("refuses each of them once a holder counts on its lease after the next grant @slow", async () => {
+    await fc.assert(
       fc.property(fc.array(lockEventArb, { minLength: 40, maxLength: 60 }), fc.nat(), (events, pick) => {
         const calls = lockCallsOf(events);
         const grants = calls.filter(({ result }) => typeof result === "number");

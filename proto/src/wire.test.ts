@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import * as generated from "../gen/rhea.js";
 import { Reader } from "./wire.js";
@@ -118,7 +118,7 @@ const anyDamage = fc.record({
 
 describe("the generated codecs, against those of protobufjs", () => {
   for (const type of TYPES) {
-    it(`write and read a ${type.name} alike, whole or damaged, with all fields as own properties`, () => {
+    it(`write and read a ${type.name} alike, whole or damaged, with all fields as own properties`, async () => {
       assertEncodedAlike(type, {});
       const property = fc.property(anyMessage(type), fc.array(anyDamage, { maxLength: 6 }), (message, damages) => {
         assertEncodedAlike(type, message);
@@ -126,7 +126,7 @@ describe("the generated codecs, against those of protobufjs", () => {
         for (const { at, cut, put } of damages)
           assertDecodedAlike(type, Uint8Array.from(bytes.toSpliced(at % (bytes.length + 1), cut, ...put)));
       });
-      fc.assert(property, { numRuns: 20 });
+      await fc.assert(property, { numRuns: 20 });
     });
   }
 

@@ -51,7 +51,7 @@ describe("public API", () => {
   before(function () {
     this.timeout(60_000);
     const program = ts.createProgram(ENTRIES, {
-      target: ts.ScriptTarget.ES2023,
+      target: ts.ScriptTarget.ESNext,
       module: ts.ModuleKind.NodeNext,
       moduleResolution: ts.ModuleResolutionKind.NodeNext,
       customConditions: ["rhea-source"],

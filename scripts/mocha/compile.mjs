@@ -82,7 +82,7 @@ export async function compileTests(groups, outdir) {
     ignoreAnnotations: true, // `"sideEffects": false` in a package would drop its tests
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     conditions: ["rhea-source"],
     sourcemap: true,
     sourcesContent: false,

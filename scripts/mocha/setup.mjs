@@ -1,7 +1,7 @@
 // Loaded by every mocha run (.mocharc.cjs). Shuffles files, suites and tests, so that no test leans on an earlier one,
 // and gives fast-check the same seed. `SEED=n` replays a run: both the order and every generated value.
 import { randomInt } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seededShuffle } from "./shuffle.mjs";
 
 const given = process.env.SEED ?? process.env.DEFAULT_SEED; // SEED also narrows some campaigns to one case

@@ -34,7 +34,7 @@ function toCommonJs(path, code) {
     sourcefile: path.replace(/\.js$/, ".mjs"),
     format: "cjs",
     platform: "node",
-    target: "node20",
+    target: "node26",
     supported: { "dynamic-import": false },
     banner: '"use strict";',
   }).code;

@@ -27,7 +27,7 @@ export async function emitDeclarations(folders) {
  */
 export async function rollUpDeclarations(entry, outfile) {
   const { Extractor, ExtractorConfig } = await import("@microsoft/api-extractor");
-  const compilerOptions = { target: "es2023", module: "nodenext", types: ["node"], skipLibCheck: true };
+  const compilerOptions = { target: "esnext", module: "nodenext", types: ["node"], skipLibCheck: true };
   const temporary = join(ROOT, `${outfile}.${process.pid}.d.ts`);
   const config = ExtractorConfig.prepare({
     configObjectFullPath: undefined,

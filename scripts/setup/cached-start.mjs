@@ -1,9 +1,9 @@
 // The build copies this file to `dist/bin/NAME.js` of each command. It runs `NAME.bundle.js` with Node's compile cache,
-// which covers only modules that are loaded after it is enabled. Node 20 has none.
+// which covers only modules that are loaded after it is enabled.
 //
 // Node compiles as usual if an entry is damaged, or is of another source, version, CPU or set of V8 flags.
 import { lstatSync, mkdirSync } from "node:fs";
-import module from "node:module";
+import { enableCompileCache, flushCompileCache } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -20,9 +20,8 @@ function privateFolder() {
   }
 }
 
-const cache = /** @type {{ enableCompileCache?(folder: string): void, flushCompileCache?(): void }} */ (module);
-const folder = cache.enableCompileCache && privateFolder();
-if (folder !== undefined) cache.enableCompileCache?.(folder);
+const folder = privateFolder();
+if (folder !== undefined) enableCompileCache(folder);
 await import(import.meta.url.replace(/\.js(\?.*)?$/, ".bundle.js"));
 // Node would write it at the exit, which a server that is killed never reaches.
-cache.flushCompileCache?.();
+flushCompileCache();

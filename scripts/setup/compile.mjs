@@ -35,7 +35,7 @@ export async function compile(root, sources) {
       write: false,
       sourcemap: true,
       sourcesContent: false,
-      target: "node20",
+      target: "node26",
       logLevel: "silent",
     }),
     ...PROGRAMS.filter((source) => sources.includes(source)).map((source) => bundleProgram(root, source)),

@@ -54,8 +54,7 @@ export function commandsAreMissing(root) {
 export function runInstall(root, reason) {
   process.stderr.write(`installing dependencies (${reason})...\n`);
   const started = Date.now();
-  // Node's version has been checked already; npm would refuse odd-numbered releases that work.
-  runNpm(root, ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--include=dev", "--engine-strict=false"]);
+  runNpm(root, ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--include=dev"]);
   process.stderr.write(`installed in ${((Date.now() - started) / 1000).toFixed(1)} s\n`);
 }
 

@@ -1,7 +1,7 @@
 /** Real stores, PD and clients in virtual time: what users store, by PD's account and by `usage`. */
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finishCall } from "./merges/merge-context.js";
 import { ADMIN_FAULTS } from "./world/admin-faults.js";
 import { createSimContext } from "./world/context.js";
@@ -17,7 +17,7 @@ const user = (name: string, ...prefixes: string[]) => ({
 });
 
 async function startSimulation(storeCount = 4) {
-  const context = createSimContext(fc.sample(fc.noBias(fc.nat()), 1)[0]!);
+  const context = createSimContext((await fc.sample(fc.noBias(fc.nat()), { numRuns: 1 }))[0]!);
   const settings = { replicas: Math.min(storeCount, 3) };
   const cluster = await startSmallCluster(context, { storeCount, settings, raft: RAFT, limitMs: 60_000 });
   const client = createClient({ pd: cluster.pd, timeoutMs: 50_000 }, processEnvironment(cluster, "c"));

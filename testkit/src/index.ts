@@ -3,7 +3,6 @@
  * program imports it. It knows the interfaces of `@rhea/common` and nothing of raft, stores or clusters.
  */
 export { closersPerTest } from "./closers-per-test.js";
-export { collect } from "./collect.js";
 export { folderPerSuite, folderPerTest } from "./env-node/folder-per-test.js";
 export { freePort, listenOnLoopback } from "./env-node/free-port.js";
 export { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "./env-node/seaweedfs.js";

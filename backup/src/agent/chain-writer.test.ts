@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RheaError, silentLogger } from "@rhea/common";
 import { STARTED_EMPTY } from "@rhea/proto";
 import { createRandom, rejection } from "@rhea/testkit";
@@ -25,7 +25,7 @@ describe("ChainWriter", () => {
       "fault",
     );
     const step = fc.tuple(action, fc.constantFrom("a", "c", "f", "m", "p", "z", "\xff"), fc.boolean());
-    const property = fc.asyncProperty(fc.array(step, { minLength: 25, maxLength: 40 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 25, maxLength: 40 }), async (steps) => {
       const { cluster, repository, fault, newWriter, point } = archiveFixture();
       const expected = new Map<string, unknown>();
       let writer = newWriter();

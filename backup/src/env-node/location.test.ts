@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseLocation } from "./location.js";
 
 describe("backup locations", () => {
@@ -17,8 +17,8 @@ describe("backup locations", () => {
       assert.deepEqual(parseLocation(text), { kind: "directory", path: resolve(path) });
   });
 
-  it("keep an S3 prefix as typed", () => {
-    fc.assert(
+  it("keep an S3 prefix as typed", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.stringMatching(/^[\w%+#@=é-]+$/)), fc.constantFrom("", "/"), (parts, end) => {
         const expected = { kind: "s3", bucket: "my.bucket", prefix: [...parts, ""].join("/") };
         assert.deepEqual(parseLocation(["s3://my.bucket", ...parts].join("/") + end), expected);

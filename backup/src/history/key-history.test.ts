@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeRowBlock, type RowChange } from "@rhea/common";
 import { TxnIntent, toBytes } from "@rhea/proto";
 import { listPoints } from "../repository/list.js";
@@ -31,7 +31,7 @@ describe("a key's history", () => {
   it("agrees with every point, through splits, merges and overlapping chains @slow", async function () {
     this.timeout(30_000);
     const step = fc.constantFrom("1", "2", "delete", "split", "merge", "once", "newChain");
-    const property = fc.asyncProperty(fc.array(step, { minLength: 8 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 8 }), async (steps) => {
       const { cluster, repository, store, time, newWriter, point, once, history } = start();
       let writer = newWriter();
       for (const each of steps) {

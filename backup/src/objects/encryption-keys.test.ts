@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RheaError } from "@rhea/common";
 import { parseEncryptionKeys } from "./encryption-keys.js";
 
@@ -9,8 +9,8 @@ const parse = (contents: string | Uint8Array) =>
   parseEncryptionKeys(Buffer.from(contents), "keys").map(({ secret }) => secret);
 
 describe("encryption key files", () => {
-  it("accept hex, base64 and raw keys, with any line ending or byte order mark", () => {
-    fc.assert(
+  it("accept hex, base64 and raw keys, with any line ending or byte order mark", async () => {
+    await fc.assert(
       fc.property(fc.nat().map(secretOf), fc.constantFrom("", "\n", "\r\n", " \n\n"), (secret, end) => {
         const hex = secret.toString("hex") + end;
         const marked = [`\ufeff${hex}`, Buffer.from(`\ufeff${hex}`, "utf16le")];
@@ -38,8 +38,8 @@ describe("encryption key files", () => {
     }
   });
 
-  it("give INVALID_CONFIG for arbitrary short contents", () => {
-    fc.assert(
+  it("give INVALID_CONFIG for arbitrary short contents", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 31 }), (bytes) => {
         assert.throws(
           () => parse(bytes),

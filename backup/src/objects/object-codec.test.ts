@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createRandom } from "@rhea/testkit";
 import { parseEncryptionKeys } from "./encryption-keys.js";
 import { objectCodec } from "./object-codec.js";
@@ -30,9 +30,9 @@ describe("the object codec", () => {
       assert.deepEqual(await codec.decode("a/b", stored), plain);
     });
 
-    it(`decodes the ${kind} objects that it encodes`, () =>
-      fc.assert(
-        fc.asyncProperty(fc.string(), fc.uint8Array(), fc.nat(50), async (name, bytes, count) => {
+    it(`decodes the ${kind} objects that it encodes`, async () =>
+      await fc.assert(
+        fc.property(fc.string(), fc.uint8Array(), fc.nat(50), async (name, bytes, count) => {
           const body = Buffer.concat(Array.from({ length: count }, () => bytes));
           assert.deepEqual(await codec.decode(name, await codec.encode(name, body)), body);
         }),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RheaError } from "@rhea/common";
 import { archiveFixture } from "../testing/archive-fixture.js";
 import { parseManifest } from "./manifest.js";
@@ -28,7 +28,7 @@ describe("parseManifest", () => {
   it("names the manifest whichever field is malformed", async () => {
     const { text, parse } = await base();
     const fields = ["", ...Array.from(text.matchAll(/"(\w+)":/g), ([, name]) => name)];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...fields), fc.jsonValue({ maxDepth: 2 }), (field, replacement) => {
         const changed: unknown = JSON.parse(text, (name, value: unknown) => (name === field ? replacement : value));
         try {

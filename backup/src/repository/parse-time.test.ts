@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseTime } from "./parse-time.js";
 
 const NOW_MS = Date.parse("2026-03-01T16:00:00Z");
@@ -61,8 +61,8 @@ describe("parseTime", () => {
     for (const text of texts) assert.throws(() => parseTime(text, NOW_MS), { code: "INVALID_ARGUMENT" }, text);
   });
 
-  it("reads any instant in the layouts that name the month", () => {
-    fc.assert(
+  it("reads any instant in the layouts that name the month", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 4e9 }), (seconds) => {
         const http = new Date(seconds * 1_000).toUTCString();
         const date = http.replace(/(\w+), 0?(\d+) (\w+) (\d+) (.*)/, "$1 $3 $2 $5 $4");
@@ -71,8 +71,8 @@ describe("parseTime", () => {
     );
   });
 
-  it("reads any instant in any zone", () => {
-    fc.assert(
+  it("reads any instant in any zone", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 4e12 }), fc.integer({ min: -9, max: 9 }), (timeMs, hours) => {
         const zone = `${hours < 0 ? "-" : "+"}0${Math.abs(hours)}:00`;
         return parseTime(new Date(timeMs + hours * 3_600_000).toISOString().replace("Z", zone), 0) === timeMs;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rejection } from "@rhea/testkit";
 import { archiveFixture } from "../testing/archive-fixture.js";
 import { archivedRows } from "../testing/model-cluster.js";
@@ -10,7 +10,7 @@ describe("verifying a damaged backup", () => {
   it("names the last point that restores, across restarts and bases @slow", async () => {
     const steps = fc.array(fc.constantFrom("small", "small", "large", "restart", "base"), { minLength: 6 });
     const damage = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 1, maxLength: 3 });
-    const property = fc.asyncProperty(steps, damage, async (kinds, faults) => {
+    const property = fc.property(steps, damage, async (kinds, faults) => {
       const { cluster, repository, store, names, newWriter, point } = archiveFixture();
       const ids: string[] = [];
       let writer = newWriter();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { STARTED_EMPTY } from "@rhea/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pointId } from "../repository/names.js";
 import { resolvePoint } from "../repository/resolve.js";
 import type { PointSelector } from "../repository/restore-point.js";
@@ -36,7 +36,7 @@ describe("the start of a new cluster", () => {
       maxLength: 7,
     });
     await fc.assert(
-      fc.asyncProperty(steps, fc.boolean(), async (sequence, isFirstNamed) => {
+      fc.property(steps, fc.boolean(), async (sequence, isFirstNamed) => {
         const { decide, archive, repository } = setUp();
         assert.deepEqual([await decide(), await decide({ mode: "empty" })], ["empty", "empty"]);
         const { timeMs } = await archive(1, isFirstNamed ? "demo" : undefined);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeRowBlock, type RowChange } from "@rhea/common";
 import { TxnIntent, TxnOp, TxnRecord, toBytes, type TxnIntentInit } from "@rhea/proto";
 import { memoryObjectStore } from "../objects/memory-store.js";
@@ -80,7 +80,7 @@ function replay(changes: readonly RowChange[], prefix: string, timeMs: number): 
 describe("materializePoint", () => {
   it("equals a replay of each range's blocks, for any prefix and memory limit @slow", async () => {
     const [prefixes, limits] = [fc.constantFrom("", "", "a", "a\xff", "\xff"), fc.constantFrom(1, 1_000, 1e6)];
-    const property = fc.asyncProperty(history, prefixes, limits, async (given, prefix, memtableBytes) => {
+    const property = fc.property(history, prefixes, limits, async (given, prefix, memtableBytes) => {
       const { repository, point } = await archive(given);
       const folded = await materializePoint(repository, point, { range: prefixRange(prefix), memtableBytes });
       const before = [...given.copy, ...given.shared.flat()];

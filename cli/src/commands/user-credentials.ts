@@ -34,7 +34,7 @@ function readKey(keyFile: string): KeyObject {
 function readCa(bundle: string, keyFile: string): KeyPair {
   const key = readKey(keyFile);
   const certPem = splitPem(bundle).find((pem) => new X509Certificate(pem).checkPrivateKey(key));
-  if (certPem !== undefined) return { certPem, keyPem: key.export({ type: "pkcs8", format: "pem" }).toString() };
+  if (certPem !== undefined) return { certPem, keyPem: key.export({ type: "pkcs8", format: "pem" }) };
   throw new RheaError("INVALID_ARGUMENT", `--ca-key: ${keyFile} belongs to no certificate in the cluster's CA file`);
 }
 

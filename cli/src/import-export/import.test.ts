@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RheaError } from "@rhea/common";
 import { PartialWriteError, type RheaClient } from "@rhea/client";
 import { rheactl } from "../testing/command-run.js";
@@ -54,7 +54,7 @@ describe("rheactl import", () => {
       isIfAbsent: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(inputs, async ({ rows, delays, concurrency, isIfAbsent }) => {
+      fc.property(inputs, async ({ rows, delays, concurrency, isIfAbsent }) => {
         const [values, sequences] = [new Map<string, Buffer>(), new Map<string, number>()];
         for (const each of rows) {
           if ("next" in each) sequences.set(each.sequence, Math.max(each.next, sequences.get(each.sequence) ?? 0));

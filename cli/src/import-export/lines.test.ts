@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readLines } from "./lines.js";
 
 async function linesOf(bytes: Buffer, chunkBytes: number, maxBytes?: number): Promise<string[]> {
@@ -24,7 +24,7 @@ describe("the lines of an import", () => {
       (text) => Buffer.from(`\ufeff${text}`, "utf16le").swap16(),
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         lines,
         encoders,
         fc.constantFrom("\n", "\r\n", "\r"),

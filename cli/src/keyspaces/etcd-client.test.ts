@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { createSecureServer } from "node:http2";
+import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { folderPerTest, listenOnLoopback } from "@rhea/testkit";
@@ -23,7 +23,7 @@ const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
       "secureConnection",
       ({ servername }: TLSSocket & { servername?: unknown }) => (indicated = String(servername)),
     );
-    server.on("stream", (stream) =>
+    server.on("stream", (stream: ServerHttp2Stream) =>
       stream
         .resume()
         .respond({ "grpc-status": 9, "grpc-message": "authentication is not enabled" }, { endStream: true }),

@@ -16,7 +16,7 @@ export async function runShell(context: PluginContext, name: string): Promise<nu
     terminal: cli.isTerminal,
   });
   let code = 0;
-  // Piped input ends while its lines still run, and from Node 24 on a prompt throws then.
+  // Piped input ends while its lines still run, and a prompt throws then.
   let hasEnded = false;
   lines.once("close", () => (hasEnded = true));
   const prompt = (): void => (hasEnded ? undefined : lines.prompt());

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RangeCache } from "./range-cache.js";
 import { covers, type Route } from "./route.js";
 
@@ -43,8 +43,8 @@ function history(seeds: readonly number[]): { all: Route[]; current: Route[] } {
 const KEYS = ["", ...Array.from("abcdefghijklmnopqrstuvwxyz")];
 
 describe("range cache", () => {
-  it("finds only regions that hold the key, whatever it was told in whatever order", () => {
-    fc.assert(
+  it("finds only regions that hold the key, whatever it was told in whatever order", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(10_000), { maxLength: 30 }),
         fc.array(fc.nat(10_000), { maxLength: 60 }),
@@ -70,8 +70,8 @@ describe("range cache", () => {
     );
   });
 
-  it("holds exactly the current regions once it has heard of them, and stale routes cannot displace them", () => {
-    fc.assert(
+  it("holds exactly the current regions once it has heard of them, and stale routes cannot displace them", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(10_000), { maxLength: 30 }),
         fc.array(fc.nat(10_000), { maxLength: 40 }),

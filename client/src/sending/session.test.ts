@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createRandom } from "@rhea/testkit";
 import { Session, SESSION_WINDOW, Sessions } from "./session.js";
 
 describe("session", () => {
-  it("names as lowest the least seq that still waits, in whatever order answers come", () => {
-    fc.assert(
+  it("names as lowest the least seq that still waits, in whatever order answers come", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(1_000), { maxLength: 200 }), (steps) => {
         const session = new Session(Buffer.alloc(16));
         const open: number[] = [];

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createStoreBudget, createTenantBudgets, type MemoryBudget } from "./memory-budget.js";
 
 const MIB = 1 << 20;
@@ -41,10 +41,10 @@ describe("memory budgets", () => {
     assert.deepEqual([fill(requests.child({ limitBytes: MIB })), fill(requests.child())], [1, 255]);
   });
 
-  it("sum their children's bytes, and are empty once all calls have released theirs", () => {
+  it("sum their children's bytes, and are empty once all calls have released theirs", async () => {
     const step = fc.tuple(fc.nat(15), fc.constantFrom("try", "reserve", "release"), fc.nat(16 * MIB));
     const sum = (budgets: MemoryBudget[]) => budgets.reduce((bytes, { usedBytes }) => bytes + usedBytes, 0);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 30 }), (steps) => {
         const { store, a, b } = createTree();
         const kinds = [a, b].flatMap(({ budgets }) => Object.values(budgets));

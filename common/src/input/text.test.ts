@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeText, toUtf8Stream } from "./text.js";
 
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
@@ -20,8 +20,8 @@ function streamed(bytes: Buffer, chunkBytes: number): Promise<Buffer> {
 }
 
 describe("decodeText", () => {
-  it("gives the same text for UTF-8 and both byte orders of UTF-16", () => {
-    fc.assert(
+  it("gives the same text for UTF-8 and both byte orders of UTF-16", async () => {
+    await fc.assert(
       fc.property(anyText, (text) => encodings(text).every((bytes) => decodeText(bytes, "f") === text)),
       { examples: [["\ufffd\r\n"]] },
     );
@@ -36,7 +36,7 @@ describe("decodeText", () => {
 describe("toUtf8Stream", () => {
   it("gives the same bytes wherever the chunks end @slow", async () => {
     await fc.assert(
-      fc.asyncProperty(anyText, fc.integer({ min: 2, max: 9 }), async (text, chunkBytes) => {
+      fc.property(anyText, fc.integer({ min: 2, max: 9 }), async (text, chunkBytes) => {
         for (const bytes of encodings(text).slice(2))
           assert.deepEqual(await streamed(bytes, chunkBytes), Buffer.from(text));
       }),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseDuration, parseSize } from "./units.js";
 
 describe("parseSize", () => {
@@ -28,8 +28,8 @@ describe("parseSize", () => {
   for (const [text, problem] of Object.entries(refused))
     it(`says why "${text}" is no size`, () => assert.match(parseSize(text).problem ?? "", problem));
 
-  it("is exact for decimal fractions", () => {
-    fc.assert(fc.property(fc.nat(), (bytes) => parseSize(`${(bytes / 1e6).toFixed(6)}M`).value === bytes));
+  it("is exact for decimal fractions", async () => {
+    await fc.assert(fc.property(fc.nat(), (bytes) => parseSize(`${(bytes / 1e6).toFixed(6)}M`).value === bytes));
   });
 });
 
@@ -62,9 +62,9 @@ describe("parseDuration", () => {
     assert.match(parseDuration("1 000", "ms").problem ?? "", /1 has no unit/);
   });
 
-  it("adds up its terms", () => {
+  it("adds up its terms", async () => {
     const count = fc.nat(9_999);
-    fc.assert(
+    await fc.assert(
       fc.property(count, count, count, count, count, (d, h, m, s, ms) => {
         assert.equal(
           parseDuration(`${d}d${h}h${m}m${s}s${ms}ms`).value,
@@ -74,8 +74,8 @@ describe("parseDuration", () => {
     );
   });
 
-  it("answers any text with a safe integer or a problem", () => {
-    fc.assert(
+  it("answers any text with a safe integer or a problem", async () => {
+    await fc.assert(
       fc.property(fc.stringMatching(/^[-0-9., dhms]*$/), (text) => {
         const { value, problem } = parseDuration(text, "ms");
         return Number.isSafeInteger(value) === (problem === undefined);

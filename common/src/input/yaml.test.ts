@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { stringify } from "yaml";
 import { RheaError } from "../errors.js";
 import { parseYaml } from "./yaml.js";
@@ -7,11 +7,11 @@ import { parseYaml } from "./yaml.js";
 const values = (content: string | Uint8Array): unknown[] => parseYaml("f", content).map(({ value }) => value);
 
 describe("parseYaml", () => {
-  it("reads the same documents in every encoding and with every line end @slow", () => {
+  it("reads the same documents in every encoding and with every line end @slow", async () => {
     const documents = fc.array(fc.array(fc.oneof(fc.integer(), fc.stringMatching(/^[a-zé#:]+(\n[a-z#]+)?$/))), {
       maxLength: 3,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         documents,
         fc.constantFrom("\n", "\r\n", "\r"),
@@ -44,9 +44,9 @@ describe("parseYaml", () => {
     ]);
   });
 
-  it("reads any bytes or refuses them by name", () => {
+  it("reads any bytes or refuses them by name", async () => {
     const syntax = fc.stringMatching(/^[-a:#&*!|>%?<"'[\]{}, \n\r\té]*$/).map((text) => Buffer.from(text, "latin1"));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(syntax, fc.uint8Array()), (bytes) => {
         try {
           return Array.isArray(values(bytes));

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { escapeKey, parseKey, previewOf } from "./key-text.js";
 
 describe("keys as text", () => {
-  it("round-trips any bytes through a URL @slow", () => {
+  it("round-trips any bytes through a URL @slow", async () => {
     const texts = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: fc.constantFrom("\\", "x", "4", "\x85") }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array(),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Gauge, Registry } from "prom-client";
 import { aggregateMetrics, parseMetrics } from "./store-metrics.js";
 
@@ -11,7 +11,7 @@ const scrape = (atMs: number, lines: string[]) => ({
 describe("store metrics", () => {
   it("are parsed from prom-client's output, whatever the users are called", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.string(), fc.double({ min: 0, max: 1e30, noNaN: true }), async (user, value) => {
+      fc.property(fc.string(), fc.double({ min: 0, max: 1e30, noNaN: true }), async (user, value) => {
         const registry = new Registry();
         const gauge = new Gauge({
           name: "rhea_store_tenant_memory_bytes",

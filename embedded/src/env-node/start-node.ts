@@ -164,7 +164,8 @@ async function runStore(plan: NodePlan, run: StoreRun): Promise<void> {
 function configOf(plan: NodePlan, { dataDir, logDir }: Folders, name: string): StoreConfig {
   const { address, engine, changelog, security } = plan;
   // The defaults of rhea-store, but not its environment variables: those of this process are the application's.
-  const defaults = loadConfig(STORE_CONFIG, { argv: ["--name", name, "--data-dir", dataDir], env: {} });
+  // Flags would load commander, an ES module, which Jest cannot require.
+  const defaults = loadConfig(STORE_CONFIG, { argv: [], env: { RHEA_NAME: name, RHEA_DATA_DIR: dataDir } });
   // The heap limit is the application's too, so the cache does not follow it.
   const cache = { "leveldb.cacheBytes": 32 << 20 };
   const config = {

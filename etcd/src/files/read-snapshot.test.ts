@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { KeyValue, StoredLease } from "@rhea/proto/etcd";
-import { collect, createRandom } from "@rhea/testkit";
-import fc from "fast-check";
+import { createRandom } from "@rhea/testkit";
+import * as fc from "fast-check";
 import type { Image, ImageVersion } from "../image.js";
 import { readSnapshot } from "./read-snapshot.js";
 import { snapshotFile } from "./write-snapshot.js";
@@ -29,7 +29,7 @@ function imageOf(versions: readonly ImageVersion[], more: Partial<Image> = {}): 
 }
 
 async function fileOf(image: Image): Promise<Buffer> {
-  return Buffer.concat((await collect(snapshotFile(image))).map(({ blob }) => blob));
+  return Buffer.concat((await Array.fromAsync(snapshotFile(image))).map(({ blob }) => blob));
 }
 
 function read(bytes: Buffer) {
@@ -72,7 +72,7 @@ describe("snapshot files", () => {
     const sorted = (items: readonly { name: string }[]) =>
       items.toSorted((a, b) => Buffer.from(a.name).compare(Buffer.from(b.name)));
     await fc.assert(
-      fc.asyncProperty(auths, async (auth) => {
+      fc.property(auths, async (auth) => {
         const expected = { ...auth, users: sorted(auth.users), roles: sorted(auth.roles) };
         assert.deepEqual(structuredClone(read(await fileOf(imageOf([], { auth }))).auth), structuredClone(expected));
       }),
@@ -95,7 +95,7 @@ describe("snapshot files", () => {
   });
 
   it("come in pieces that count down, also for a large value, and then the hash", async () => {
-    const pieces = await collect(snapshotFile(imageOf([version(2, "a", "v".repeat(1 << 20))])));
+    const pieces = await Array.fromAsync(snapshotFile(imageOf([version(2, "a", "v".repeat(1 << 20))])));
     assert.equal(pieces.pop()?.blob.length, 32);
     let remaining = pieces.reduce((sum, { blob }) => sum + blob.length, 0);
     for (const { blob, remainingBytes } of pieces)

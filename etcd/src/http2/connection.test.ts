@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { UNTRUSTED_CA } from "../call.js";
 import { HeaderDecoder } from "./hpack.js";
 import { KeyspaceUsage, MemoryAccount } from "./memory-account.js";
@@ -28,11 +28,11 @@ describe("an HTTP/2 connection", () => {
     );
   });
 
-  it("delivers the same requests however the bytes are split, and survives any damage @slow", () => {
+  it("delivers the same requests however the bytes are split, and survives any damage @slow", async () => {
     const data = Buffer.concat(["ab", "", "cde"].map((text) => message(Buffer.from(text))));
     const bytes = Buffer.concat([headers(1), frame(0, 0, 1, data.subarray(0, 9)), frame(0, 1, 1, data.subarray(9))]);
     const place = fc.nat(bytes.length - 1);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(place), place, fc.nat(255), (cuts, at, byte) => {
         const [whole, damaged] = [new Peer(), new Peer()];
         whole.send(...[0, ...cuts].sort((a, b) => a - b).map((cut, i, all) => bytes.subarray(cut, all[i + 1])));

@@ -3,7 +3,7 @@ import { sleep } from "@rhea/common";
 import { KeyspaceAction, MIN_LEVEL, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { KeyspaceState } from "../state/keyspace-state.js";
 import { NO_END } from "../state/span.js";
 import type { MemoryPeer } from "../testing/memory-group.js";
@@ -112,7 +112,7 @@ describe("a saved index", () => {
         uses += Number(await restart(rig, 2));
       }
     };
-    await fc.assert(fc.asyncProperty(fc.noShrink(fc.nat()), play), { numRuns: 4 });
+    await fc.assert(fc.property(fc.noShrink(fc.nat()), play), { numRuns: 4 });
     assert.ok(uses > 40, `the file was used ${uses} times`);
   }).timeout(120_000);
 
@@ -196,7 +196,7 @@ describe("a saved index", () => {
     const [rig, other] = [await withSavedIndex(), await withSavedIndex("w")];
     const file = rig.peer(2).savedIndex!;
     const flipped = Buffer.from(file);
-    flipped[fc.sample(fc.nat(file.length - 1), 1)[0]!]! ^= 1;
+    flipped[(await fc.sample(fc.nat(file.length - 1), { numRuns: 1 }))[0]!]! ^= 1;
     for (const savedIndex of [
       flipped,
       file.subarray(0, -1),

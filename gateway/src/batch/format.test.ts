@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Problem } from "../http/problem.js";
 import { parseBatch } from "./format.js";
 
@@ -11,8 +11,8 @@ const message = fc.record({
 });
 
 describe("the body of a batch", () => {
-  it("gives back its calls, and if it is cut, only whole ones or a refusal", () => {
-    fc.assert(
+  it("gives back its calls, and if it is cut, only whole ones or a refusal", async () => {
+    await fc.assert(
       fc.property(fc.array(message), fc.nat(), (messages, cut) => {
         const parts = messages.map(({ method, target, fields, body }) =>
           Buffer.concat([Buffer.from(`${[method, target, body.length, ...fields].join(" ")}\n`), body]),

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Problem } from "./problem.js";
 import { keyInPath, parametersOf, routePathOf } from "./url.js";
 
 describe("a URL", () => {
-  it("carries any bytes in its path and its query", () => {
-    fc.assert(
+  it("carries any bytes in its path and its query", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (array) => {
         const key = Buffer.from(array);
         const escaped = key.toString("hex").replace(/../g, "%$&");
@@ -19,8 +19,8 @@ describe("a URL", () => {
     );
   });
 
-  it("has the parameters that URLSearchParams finds, or is refused for a stray %", () => {
-    fc.assert(
+  it("has the parameters that URLSearchParams finds, or is refused for a stray %", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom("%", "2", "5", "x", "+", "&", "=", "?") }), (query) => {
         const parse = () => [...parametersOf(`/?${query}`)];
         if (/%(?!\d\d)/.test(query)) assert.throws(parse, Problem);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createHistory } from "../record.js";
 import { checkListAppend, type ListResult, type Lists, type ListTransaction } from "./list-append.js";
 
@@ -88,7 +88,7 @@ describe("the list-append checker", () => {
     assert.equal(check(Array.from({ length: 20_000 }, () => [read({ x: [] })])), undefined);
   });
 
-  it("agrees with an exhaustive search on histories with some stale reads @slow", () => {
+  it("agrees with an exhaustive search on histories with some stale reads @slow", async () => {
     const keys = fc.subarray(["x", "y"]);
     const call = fc.record({ reads: keys, writes: keys, lag: fc.constantFrom(0, 0, 0, 1) });
     const plans = fc.array(fc.array(call, { maxLength: 4 }), { maxLength: 3 });
@@ -109,7 +109,7 @@ describe("the list-append checker", () => {
       outcomes.add(isValid);
       assert.equal(check(rounds) === undefined, isValid);
     });
-    fc.assert(property, { numRuns: 1_000 });
+    await fc.assert(property, { numRuns: 1_000 });
     assert.equal(outcomes.size, 2);
   });
 });

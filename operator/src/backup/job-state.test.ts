@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describeFailure, parseResult } from "./job-state.js";
 
 describe("the output of a job", () => {
-  it("is a result only if it is complete", () => {
-    fc.assert(
+  it("is a result only if it is complete", async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.nat(), fc.nat(), (id, seconds, cut) => {
         const result = { id, time: new Date(seconds * 1000).toISOString() };
         const text = JSON.stringify(result);

@@ -31,7 +31,7 @@ export interface Endorser {
 
 export function createEndorserKey(rng: Rng): string {
   const key = createPrivateKey({ format: "der", type: "pkcs8", key: Buffer.concat([PKCS8_PREFIX, rng.bytes(32)]) });
-  return key.export({ format: "pem", type: "pkcs8" }).toString();
+  return key.export({ format: "pem", type: "pkcs8" });
 }
 
 /** Empty if the text is no Ed25519 key. */

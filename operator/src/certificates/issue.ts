@@ -46,7 +46,7 @@ async function newKey(
   algorithm: webcrypto.EcKeyGenParams | webcrypto.RsaHashedKeyGenParams = ALGORITHM,
 ): Promise<{ pair: webcrypto.CryptoKeyPair; keyPem: string }> {
   const pair = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
-  return { pair, keyPem: KeyObject.from(pair.privateKey).export({ type: "pkcs8", format: "pem" }).toString() };
+  return { pair, keyPem: KeyObject.from(pair.privateKey).export({ type: "pkcs8", format: "pem" }) };
 }
 
 /** Removes quotes and backslashes, which would break the quoted distinguished name. */

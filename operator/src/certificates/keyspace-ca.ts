@@ -80,7 +80,7 @@ export async function makeKeyspaceCa(
     rng,
     revokedBeforeMs,
   });
-  return { certPem, keyPem: createPrivateKey(keyPem).export({ type: "sec1", format: "pem" }).toString() };
+  return { certPem, keyPem: createPrivateKey(keyPem).export({ type: "sec1", format: "pem" }) };
 }
 
 /** Issues the certificate of etcd's user `root`. It names no role, so Rhea's own ports refuse it. */

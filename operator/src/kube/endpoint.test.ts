@@ -63,8 +63,8 @@ describe("kube endpoint", () => {
     nock("https://one.test")
       .get("/api/v1/namespaces/ns/configmaps/a")
       .times(2)
-      .reply(200, function () {
-        seen.push(this.req.headers["authorization"]);
+      .reply(200, (request: Request) => {
+        seen.push(request.headers.get("authorization"));
         return { metadata: KEY };
       });
     await client.find(RESOURCES.configMaps, KEY);

@@ -6,7 +6,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { duplexPair } from "node:stream";
 import { promisify } from "node:util";
 import { folderPerTest } from "@rhea/testkit";
-import nock from "nock";
 import { stringify } from "yaml";
 import { loadKubeConfig, type KubeEndpoint } from "./endpoint.js";
 import { exchange } from "./http.js";
@@ -32,8 +31,6 @@ describe("kubeconfigs", () => {
   const savedEnv = process.env;
   let servers: Awaited<ReturnType<typeof startLoopbackServers>>;
   let opened: KubeEndpoint | undefined;
-  before(() => nock.restore());
-  after(() => nock.activate());
   beforeEach(async () => {
     servers = await startLoopbackServers();
   });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { proxyFor } from "./proxy.js";
 
 describe("the proxy for an API server", () => {
@@ -24,8 +24,8 @@ describe("the proxy for an API server", () => {
       );
   });
 
-  it("finds a rule of NO_PROXY after any other text", () => {
-    fc.assert(fc.property(fc.string(), fc.ipV4(), (text, address) => isDirect(address, `${text},${address}`)));
+  it("finds a rule of NO_PROXY after any other text", async () => {
+    await fc.assert(fc.property(fc.string(), fc.ipV4(), (text, address) => isDirect(address, `${text},${address}`)));
   });
 
   it("prefers proxy-url, and keeps passwords out of errors", () => {

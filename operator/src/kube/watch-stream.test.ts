@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { RheaError } from "@rhea/common";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseEvent, splitLines } from "./watch-stream.js";
 
 async function linesOf(chunks: readonly Uint8Array[], maxBytes = 1_000_000): Promise<string[]> {
@@ -15,7 +15,7 @@ const hasCode = (code: string, message: RegExp) => ({ name: "RheaError", code, m
 describe("watch stream", () => {
   it("gives the same lines however they are cut, inside characters too", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.string({ unit: "grapheme", minLength: 1 }).map((text) => JSON.stringify({ text })),
           { maxLength: 8 },

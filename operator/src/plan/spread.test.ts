@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { resolveCluster } from "../api/index.js";
 import type { Host, Observed, ProcessState, StoreRecord } from "./observed.js";
 import { plan } from "./plan.js";
@@ -157,7 +157,7 @@ describe("store placement", () => {
     return assert.fail("the moves do not end");
   }
 
-  it("converges from any layout, also through a scale-in, to one where no host or zone needs a majority @slow", () => {
+  it("converges from any layout, also through a scale-in, to one where no host or zone needs a majority @slow", async () => {
     const layout = fc.record({
       zones: fc.array(fc.constantFrom("x", "y", "z"), { minLength: 1, maxLength: 6 }),
       places: fc.array(fc.nat(5), { minLength: 9, maxLength: 9 }),
@@ -177,7 +177,7 @@ describe("store placement", () => {
         assert.ok(domains.length < 3 || capacity >= voters, `stores per ${key}: ${counts.join()}`);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { resolveCluster, type PodTemplate, type RheaClusterSpec } from "../api/index.js";
 import type { Component } from "./identity.js";
 import { describeDifference, podSettingsOf } from "./pod-settings.js";
@@ -137,7 +137,7 @@ describe("podTemplate", () => {
     });
   }
 
-  it("keeps the data volume or is refused, whatever it holds @slow", () => {
+  it("keeps the data volume or is refused, whatever it holds @slow", async () => {
     const fields = (value: fc.Arbitrary<unknown>, ...keys: string[]) =>
       fc.dictionary(fc.constantFrom(...keys), value, { maxKeys: 2 });
     const json = fc.jsonValue({ maxDepth: 1 });
@@ -166,7 +166,7 @@ describe("podTemplate", () => {
         if (!(error instanceof RheaError)) throw error;
       }
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });
 

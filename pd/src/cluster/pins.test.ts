@@ -1,14 +1,14 @@
 import { strict as assert } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PinTable, withPin } from "./pins.js";
 
 const BOUNDARIES = ["", "b", "c", "d", "e", "f", "g"];
 const range = (from: number, to: number) => ({ startKey: BOUNDARIES[from]!, endKey: BOUNDARIES[to] ?? "" });
 
 describe("pinned ranges", () => {
-  it("cover exactly what was pinned and not let go since, in as few pieces as can be", () => {
+  it("cover exactly what was pinned and not let go since, in as few pieces as can be", async () => {
     const place = fc.nat(BOUNDARIES.length - 1);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(place, place, fc.boolean())), (changes) => {
         const table = new PinTable();
         const cells = BOUNDARIES.map(() => false);

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { PeerRole } from "@rhea/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RegionMap, regionScore, UNREPORTED } from "./region-map.js";
 import type { RegionDescriptor } from "./region.js";
 
@@ -99,8 +99,8 @@ const events = fc.array(
 );
 
 describe("RegionMap", () => {
-  it("never overlaps and never lets an epoch fall, whatever the order of reports @slow", () => {
-    fc.assert(
+  it("never overlaps and never lets an epoch fall, whatever the order of reports @slow", async () => {
+    await fc.assert(
       fc.property(events, fc.array(fc.tuple(fc.nat(1000), fc.nat(200)), { maxLength: 60 }), (history, order) => {
         const { all } = play(history);
         const map = new RegionMap();
@@ -123,8 +123,8 @@ describe("RegionMap", () => {
     );
   });
 
-  it("covers the keyspace without a hole once every present region has reported", () => {
-    fc.assert(
+  it("covers the keyspace without a hole once every present region has reported", async () => {
+    await fc.assert(
       fc.property(events, fc.array(fc.nat(1000), { maxLength: 40 }), (history, order) => {
         const { all, present } = play(history);
         const map = new RegionMap();

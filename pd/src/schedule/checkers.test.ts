@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Proposal } from "../operations/index.js";
 import {
   addSampleRegion,
@@ -280,7 +280,7 @@ describe("checkers", () => {
     assert.equal(check(placed({}, {}, {}, a)), undefined);
   });
 
-  it("move a majority off one host or zone whenever the stores allow it @slow", () => {
+  it("move a majority off one host or zone whenever the stores allow it @slow", async () => {
     const place = fc.tuple(fc.nat(2), fc.nat(1)).map(([zone, host]) => ({ zone: `z${zone}`, host: `h${zone}${host}` }));
     const places = fc.array(place, { minLength: 5, maxLength: 9 });
     const property = fc.property(places, fc.constantFrom(3, 5), (stores, replicas) => {
@@ -304,7 +304,7 @@ describe("checkers", () => {
         assert.equal(suffice(voters), suffice(stores), `${key}s of the voters: ${JSON.stringify(voters)}`);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   it("tell racks and hosts apart where the zone is the same", () => {

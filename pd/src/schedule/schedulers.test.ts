@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Cluster } from "../cluster/index.js";
 import {
   addSampleRegion,
@@ -85,9 +85,9 @@ describe("balance-leaders", () => {
     assert.deepEqual(transfers, [0, 0, 2]);
   });
 
-  it("ends as even as any choice of leaders, even one transfer at a time @slow", () => {
+  it("ends as even as any choice of leaders, even one transfer at a time @slow", async () => {
     const voters = fc.shuffledSubarray([1, 2, 3, 4, 5, 6], { minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(voters, { maxLength: 9, size: "max" }),
         fc.integer({ min: 1, max: 4 }),

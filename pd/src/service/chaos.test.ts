@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { learnersOf, votersOf } from "../cluster/index.js";
 import { header, operationRequest, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
@@ -93,7 +93,7 @@ describe("virtual cluster under disturbance", () => {
     const event = fc.tuple(fc.constantFrom(...EVENTS), fc.nat(1000), fc.integer({ min: 10, max: 20_000 }));
     const zones = fc.array(fc.constantFrom("", "a", "b", "c", "d"), { minLength: STORES, maxLength: STORES });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(event, { minLength: 5, maxLength: 25 }),
         fc.nat(2),
         zones,

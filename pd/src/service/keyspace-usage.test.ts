@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { heapShortage } from "../schedule/index.js";
 import { header } from "../testing/requests.js";
 import { ScaleSimulation, spread } from "../testing/scale/simulation.js";
@@ -149,7 +149,7 @@ describe("keyspaces with reported usage", function () {
       keyspaces: fc.array(keyspace, { minLength: 4, maxLength: 18 }),
       native: fc.record({ read: load, write: load }),
     });
-    const converges = fc.asyncProperty(cluster, async ({ stores, limitMib, keyspaces, native }) => {
+    const converges = fc.property(cluster, async ({ stores, limitMib, keyspaces, native }) => {
       const { sim, regions } = await start(stores, keyspaces.length);
       sim.traffic.set([...sim.regions.values()][0]!, native);
       for (const [at, usage] of keyspaces.entries())

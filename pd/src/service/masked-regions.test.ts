@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { coversRange, isInRange, prefixEnd } from "@rhea/common";
 import { PeerRole, RouteMask, isPlaceholder } from "@rhea/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RegionMap } from "../cluster/region-map.js";
 import { maskRegions } from "./masked-regions.js";
 
@@ -22,8 +22,8 @@ function setUp(bounds: readonly string[], prefixes: readonly string[]) {
 }
 
 describe("the regions that a user is shown", () => {
-  it("name no key outside its grants, and are never wider than they are", () => {
-    fc.assert(
+  it("name no key outside its grants, and are never wider than they are", async () => {
+    await fc.assert(
       fc.property(cluster, text(3), ({ bounds, prefixes }, key) => {
         const { regions, shown, isKnown } = setUp(bounds, prefixes);
         const byId = regions.scan("", "", 100).flatMap(({ regionId }) => shown.get(regionId) ?? []);
@@ -38,8 +38,8 @@ describe("the regions that a user is shown", () => {
     );
   });
 
-  it("give every key a route, which is the real one for granted keys and for idempotency claims", () => {
-    fc.assert(
+  it("give every key a route, which is the real one for granted keys and for idempotency claims", async () => {
+    await fc.assert(
       fc.property(cluster, fc.oneof(text(3), fc.constant("\0")), ({ bounds, prefixes }, key) => {
         const { regions, shown, isGranted } = setUp(bounds, prefixes);
         const route = shown.find(key)!;
@@ -49,8 +49,8 @@ describe("the regions that a user is shown", () => {
     );
   });
 
-  it("are the same for all keys of a route, so that lookups reveal no boundary", () => {
-    fc.assert(
+  it("are the same for all keys of a route, so that lookups reveal no boundary", async () => {
+    await fc.assert(
       fc.property(cluster, text(3), ({ bounds, prefixes }, key) => {
         const { shown } = setUp(bounds, prefixes);
         const route = shown.find(key)!;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeConfChange, decodeConfChangeV2, encodeConfChange, encodeConfChangeV2 } from "./conf-change-codec.js";
 import {
   applyConfChangeTo,
@@ -60,8 +60,8 @@ function roles(at: ChangedMembership): [number, boolean][] {
 }
 
 describe("membership changes", () => {
-  it("a simple change leads where the same change leads through a joint configuration @slow", () => {
-    fc.assert(
+  it("a simple change leads where the same change leads through a joint configuration @slow", async () => {
+    await fc.assert(
       fc.property(membership, fc.array(single, { maxLength: 4 }), (from, changes) => {
         const direct = attempt(() => simpleChange(from, OPTIONS, changes));
         fc.pre(direct !== undefined);
@@ -72,8 +72,8 @@ describe("membership changes", () => {
     );
   });
 
-  it("any membership comes back from the form that snapshots carry", () => {
-    fc.assert(
+  it("any membership comes back from the form that snapshots carry", async () => {
+    await fc.assert(
       fc.property(membership, (at) => {
         const restored = restoreMembership(at.conf, OPTIONS);
         assert.deepEqual(restored.conf, at.conf);
@@ -82,8 +82,8 @@ describe("membership changes", () => {
     );
   });
 
-  it("a simple change moves at most one voter, so that old and new majorities overlap @slow", () => {
-    fc.assert(
+  it("a simple change moves at most one voter, so that old and new majorities overlap @slow", async () => {
+    await fc.assert(
       fc.property(membership, fc.array(single, { maxLength: 4 }), (from, changes) => {
         const to = attempt(() => simpleChange(from, OPTIONS, changes));
         fc.pre(to !== undefined);
@@ -96,8 +96,8 @@ describe("membership changes", () => {
     );
   });
 
-  it("keeps quorums overlapping: any majority of before meets any of after, at every step of every change", () => {
-    fc.assert(
+  it("keeps quorums overlapping: any majority of before meets any of after, at every step of every change", async () => {
+    await fc.assert(
       fc.property(membership, change, (from, next) => {
         const to = attempt(() => applyConfChangeTo(from, OPTIONS, next));
         fc.pre(to !== undefined && from.conf.voters.length > 0);
@@ -114,9 +114,9 @@ describe("membership changes", () => {
     );
   });
 
-  it("keeps what is committed committed: an index that a quorum has before is never beyond one after it is joint", () => {
+  it("keeps what is committed committed: an index that a quorum has before is never beyond one after it is joint", async () => {
     const indexes = fc.array(fc.nat({ max: 9 }), { minLength: 7, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(membership, fc.array(single, { maxLength: 4 }), indexes, (from, changes, acked) => {
         const joint = attempt(() => enterJoint(from, OPTIONS, false, changes));
         fc.pre(joint !== undefined);
@@ -129,8 +129,8 @@ describe("membership changes", () => {
     );
   });
 
-  it("leaves the membership it starts from as it is, also when the change is refused", () => {
-    fc.assert(
+  it("leaves the membership it starts from as it is, also when the change is refused", async () => {
+    await fc.assert(
       fc.property(membership, change, (from, next) => {
         const before = structuredClone({ conf: from.conf, roles: roles(from) });
         attempt(() => applyConfChangeTo(from, OPTIONS, next));
@@ -165,8 +165,8 @@ describe("membership changes", () => {
 });
 
 describe("encoded membership changes", () => {
-  it("come back as they were, context included", () => {
-    fc.assert(
+  it("come back as they were, context included", async () => {
+    await fc.assert(
       fc.property(change, (original) => {
         const back = decodeConfChangeV2(encodeConfChangeV2(original));
         assert.deepEqual({ ...back, context: [...back.context] }, { ...original, context: [...original.context] });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { led, texts, type Group, type GroupOptions } from "./testing/group.js";
 import type { Message } from "./types.js";
 
@@ -129,7 +129,7 @@ for (const [mode, options] of Object.entries(MODES)) {
       });
     }
 
-    it("leaves no read and no urgent entry waiting for a heartbeat, however slow each link is @slow", () => {
+    it("leaves no read and no urgent entry waiting for a heartbeat, however slow each link is @slow", async () => {
       const anyStep = fc.tuple(
         fc.constantFrom("lazy", "lazy", "urgent", "read", "pass", "pass", "pass", "pass", "pass"),
         fc.constantFrom(...OTHERS),
@@ -158,7 +158,7 @@ for (const [mode, options] of Object.entries(MODES)) {
             );
         },
       );
-      fc.assert(property);
+      await fc.assert(property);
     });
   });
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_QUORUM_INDEX, jointCommittedIndex, jointVoteResult, majorityCommittedIndex } from "./quorum.js";
 import type { PeerId } from "./types.js";
 
@@ -21,16 +21,16 @@ function indexer(indexes: Record<string, number>) {
 }
 
 describe("quorum", () => {
-  it("commits what a plain count over all voters commits", () => {
-    fc.assert(
+  it("commits what a plain count over all voters commits", async () => {
+    await fc.assert(
       fc.property(voters, acked, (ids, indexes) => {
         assert.equal(majorityCommittedIndex(ids, indexer(indexes)), naive(ids, indexes));
       }),
     );
   });
 
-  it("commits in a joint configuration only what both halves commit", () => {
-    fc.assert(
+  it("commits in a joint configuration only what both halves commit", async () => {
+    await fc.assert(
       fc.property(voters, voters, acked, (incoming, outgoing, indexes) => {
         const expected = Math.min(naive(incoming, indexes), naive(outgoing, indexes));
         assert.equal(jointCommittedIndex(incoming, outgoing, indexer(indexes)), expected);
@@ -38,9 +38,9 @@ describe("quorum", () => {
     );
   });
 
-  it("calls an election won or lost exactly when no outstanding vote can change that", () => {
+  it("calls an election won or lost exactly when no outstanding vote can change that", async () => {
     const votes = fc.dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(voters, voters, votes, (incoming, outgoing, cast) => {
         const outcome = (missing: boolean): boolean =>
           [incoming, outgoing].every(

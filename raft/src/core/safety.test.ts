@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RheaError } from "@rhea/common";
 import { EMPTY_CONF_STATE, voterIds } from "./tracker.js";
 import type { RawNode } from "./raw-node.js";
@@ -226,8 +226,8 @@ describe("safety under loss, reordering, duplication and restarts", () => {
     ],
   ];
   for (const [name, options] of variants) {
-    it(`one leader per term, agreeing logs, no vote or commit taken back: ${name} @slow`, () => {
-      fc.assert(
+    it(`one leader per term, agreeing logs, no vote or commit taken back: ${name} @slow`, async () => {
+      await fc.assert(
         fc.property(fc.array(step, { minLength: 100, maxLength: 400, size: "max" }), (steps) => {
           const group = new Group({ voters: [1, 2, 3], learners: [4], ...options });
           const watch = new Watch();

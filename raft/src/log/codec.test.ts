@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ConfState } from "../core/types.js";
 import type { GroupLifecycle, PendingInstall } from "./api.js";
 import { ByteWriter, viewOf } from "./byte-io.js";
@@ -71,8 +71,8 @@ const summary: fc.Arbitrary<GroupSummary> = record({
 const salt = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 
 describe("record codec", () => {
-  it("gives every record back, wherever it stands", () => {
-    fc.assert(
+  it("gives every record back, wherever it stands", async () => {
+    await fc.assert(
       fc.property(stateRecord, uint, salt, fc.nat(100), (record, peer, seed, offset) => {
         const out = new ByteWriter(8);
         out.skip(offset);
@@ -85,8 +85,8 @@ describe("record codec", () => {
     );
   });
 
-  it("gives an entry back, and nothing once a bit of it differs", () => {
-    fc.assert(
+  it("gives an entry back, and nothing once a bit of it differs", async () => {
+    await fc.assert(
       fc.property(entry, id, salt, fc.nat(), (given, groupId, seed, place) => {
         const out = new ByteWriter(8);
         encodeEntry(out, seed, groupId, given, false);
@@ -107,8 +107,8 @@ describe("frame codec", () => {
     maxLength: 8,
   });
 
-  it("reads header and lists from the front, and bounds and lists from the back", () => {
-    fc.assert(
+  it("reads header and lists from the front, and bounds and lists from the back", async () => {
+    await fc.assert(
       fc.property(
         groups,
         fc.uint8Array({ maxLength: 200 }),
@@ -159,7 +159,7 @@ describe("frame codec", () => {
 });
 
 describe("segment head codec", () => {
-  it("gives the table back, and tells a damaged fixed part from a damaged table", () => {
+  it("gives the table back, and tells a damaged fixed part from a damaged table", async () => {
     const heads = record({
       sequence: uint,
       firstFrame: uint,
@@ -169,7 +169,7 @@ describe("segment head codec", () => {
       isSynced: fc.boolean(),
       groups: fc.array(summary, { maxLength: 5 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(heads, fc.nat(), (head, place) => {
         const bytes = Buffer.from(encodeSegmentHeader(head));
         const reading = readSegmentHeader(Buffer.concat([bytes, Buffer.from("frames")]), "x.wal");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EntryIndex } from "./entry-index.js";
 import { SegmentSet } from "./segment-set.js";
 
@@ -27,8 +27,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe("EntryIndex", () => {
-  it("behaves like a list of entries and keeps the segments' live counts exact", () => {
-    fc.assert(
+  it("behaves like a list of entries and keeps the segments' live counts exact", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const segments = new SegmentSet();
         for (const sequence of [1, 2, 3])

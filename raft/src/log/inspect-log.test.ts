@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import type { TestDisk } from "@rhea/testkit";
-import { collect } from "@rhea/testkit";
 import { markPath } from "./durable-mark.js";
 import { inspectLog } from "./inspect-log.js";
 import { readLog } from "./read-log.js";
@@ -71,7 +70,7 @@ describe("inspectLog", () => {
 });
 
 describe("readLog", () => {
-  const read = (disk: TestDisk) => collect(readLog(disk, DIRECTORY));
+  const read = (disk: TestDisk) => Array.fromAsync(readLog(disk, DIRECTORY));
 
   it("tells every segment, frame and record", async () => {
     const disk = await closedLog();

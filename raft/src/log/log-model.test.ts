@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TestDisk } from "@rhea/testkit";
 import type { GroupLog, LogRecord, RaftLog } from "./api.js";
 import { dumpGroup, dumpLog, entries, hardState, newTestLog, openTestLog, truncate } from "./testing/test-log.js";
@@ -131,9 +131,9 @@ class Life {
 }
 
 /** Runs random steps; after every crash or close the recovered state must be one that is allowed. */
-function crashProperty(isLying: boolean): fc.IAsyncProperty<[Step[], number]> {
+function crashProperty(isLying: boolean): fc.Property<[Step[], number]> {
   const steps = fc.array(step, { minLength: 5, maxLength: 80 });
-  return fc.asyncProperty(steps, fc.double({ min: 0, max: 1, noNaN: true }), async (actions, keepRatio) => {
+  return fc.property(steps, fc.double({ min: 0, max: 1, noNaN: true }), async (actions, keepRatio) => {
     const options = { segmentBytes: 3000, cacheBytes: 2000 };
     let disk = new CrashDisk(isLying);
     let life = new Life((await openTestLog(disk, options)).log);
@@ -175,17 +175,20 @@ describe("the log under random histories", () => {
   });
 
   it("would be caught if it acknowledged without an fsync", async () => {
-    const result = await fc.check(crashProperty(true), { numRuns: 500, endOnFailure: true });
-    assert.ok(result.failed);
+    let caught: unknown = "no failure";
+    try {
+      await fc.assert(crashProperty(true), { numRuns: 500, endOnFailure: true });
+    } catch (error) {
+      caught = (error as Error).cause;
+    }
     // Either an acknowledged state is gone, or the log notices a hole that no crash of an honest log can leave.
-    const caught = result.errorInstance;
     const isRefusal = caught instanceof RheaError && caught.code === "CORRUPTION";
     assert.ok(isRefusal || /which is none of/.test(String(caught)), String(caught));
   });
 
   it("never starts a group that lost a record to rot, and never touches the others @slow", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 10, maxLength: 60 }),
         fc.nat(),
         fc.nat(),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { keyspaceNameProblem } from "@rhea/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyspaceNameOf, reservedNameProblem } from "./keyspace-name.js";
 
 const object = (namespace: string, name: string) => ({
@@ -14,9 +14,9 @@ describe("the name of a RheaKeyspace's keyspace", () => {
     assert.equal(keyspaceNameOf(object("team-a", "orders")), "team-a-orders--ns-75c1a60b898072af828207cf");
   });
 
-  it("is valid, unambiguous and reserved in the cluster's namespace, even when truncated", () => {
+  it("is valid, unambiguous and reserved in the cluster's namespace, even when truncated", async () => {
     const part = fc.stringMatching(/^[a0][-a0]{0,29}[a0]$/, { size: "max" });
-    fc.assert(
+    await fc.assert(
       fc.property(part, part, part, (a, b, c) => {
         const name = keyspaceNameOf(object(`${a}-${b}`, c));
         assert.equal(keyspaceNameProblem(name), undefined);

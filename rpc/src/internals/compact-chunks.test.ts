@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Readable } from "node:stream";
 import { setImmediate as nextIteration } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compactChunks } from "./compact-chunks.js";
 
 const DATA = Buffer.from(Uint32Array.from({ length: 1 << 18 }, (_, i) => i).buffer);
@@ -16,7 +16,7 @@ describe("compacted chunks", () => {
       fc.array(step, { maxLength: 40, size: "max" }),
     ];
     await fc.assert(
-      fc.asyncProperty(sizes, steps, async (early, later) => {
+      fc.property(sizes, steps, async (early, later) => {
         // grpc-js hands a stream over paused.
         const stream = new Readable({ read: () => undefined }).pause();
         const chunks: Buffer[] = [];

@@ -37,7 +37,7 @@ export function setReadableHighWaterMark(socket: TLSSocket, bytes: number): void
   (socket as unknown as { _readableState: { highWaterMark: number } })._readableState.highWaterMark = bytes;
 }
 
-/** Calls `listener` while `writableLength` still counts the unsent bytes. Node 24 has reset it by the "close" event. */
+/** Calls `listener` while `writableLength` still counts the unsent bytes. Node has reset it by the "close" event. */
 export function beforeDestroy(stream: Duplex, listener: () => void): void {
   const destroy = stream.destroy.bind(stream);
   stream.destroy = (error) => {

@@ -6,7 +6,7 @@
 import { constants, type Http2Session, type Http2Stream } from "node:http2";
 import type { Socket } from "node:net";
 
-/** Node 24 would wait forever for a client that has stopped reading. */
+/** Node would wait forever for a client that has stopped reading. */
 const LAST_BYTES_MS = 1_000;
 
 export class SessionEnd {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Duplex } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CallFlows } from "./call-flow.js";
 
 const MIB = 1 << 20;
@@ -75,7 +75,7 @@ describe("the calls of a server", () => {
   it("give the same messages wherever the bytes are split, also when they had to wait for capacity", async () => {
     const sizes = fc.array(fc.constantFrom(0, 1, 5, 9_000, 70_000), { maxLength: 6 });
     const cuts = fc.array(fc.oneof(fc.nat(8), fc.nat(80_000)), { maxLength: 20 });
-    const property = fc.asyncProperty(sizes, cuts, async (lengths, pieces) => {
+    const property = fc.property(sizes, cuts, async (lengths, pieces) => {
       const inTheWay = call("a", 16 * MIB, 0);
       const { stream, seen } = call("a", 0);
       const messages = lengths.map((length, i) => Buffer.alloc(length, `message number ${i}.`));

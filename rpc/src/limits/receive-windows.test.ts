@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { connect, createServer, type ClientHttp2Session, type Http2Server, type Http2Stream } from "node:http2";
+import {
+  connect,
+  createServer,
+  type ClientHttp2Session,
+  type Http2Server,
+  type Http2Stream,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { connect as connectTcp } from "node:net";
 import { mock } from "node:test";
 import { listenOnLoopback } from "@rhea/testkit";
@@ -32,7 +39,7 @@ describe("a server's receive windows", () => {
     windows = new ReceiveWindows((...report) => events.emit("ended", ...report));
     windows.close(); // the tests tick
     server = createServer({ maxSessionMemory: 1_000 }).on("session", (session) => new SessionEnd(session));
-    server.on("stream", (stream, { ":authority": owner = "", ":path": path }) => {
+    server.on("stream", (stream: ServerHttp2Stream, { ":authority": owner = "", ":path": path }) => {
       windows.track(stream.on("error", () => undefined));
       stream.on("data", compactChunks(stream));
       if (owner !== "unknown") windows.markAuthenticated(stream, owner);

@@ -1,5 +1,5 @@
 /** Certificates made by hand, with any issuer and extensions. Tests only. */
-import { X509Certificate, generateKeyPairSync, sign, type KeyPairKeyObjectResult } from "node:crypto";
+import { X509Certificate, generateKeyPairSync, sign, type KeyObject } from "node:crypto";
 
 function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
   const body = Buffer.concat(parts.map((part) => (typeof part === "string" ? Buffer.from(part, "hex") : part)));
@@ -9,7 +9,7 @@ function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
 
 export interface Holder {
   readonly name: string;
-  readonly keys: KeyPairKeyObjectResult;
+  readonly keys: { readonly publicKey: KeyObject; readonly privateKey: KeyObject };
   readonly digest?: string;
   readonly padding?: number;
   /** Its certificate expires as this year begins: 2010 to 2049, the default. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { certificate, holder, type Holder } from "../testing/certificates.js";
 import { CaFile, ISSUER_MARK } from "./ca-file.js";
 
@@ -54,7 +54,7 @@ describe("a CA file", () => {
     assert.equal(issuerOf(caFile(ROOT), leafOf(team), certificate(team, root, NO_CA)), undefined);
   });
 
-  it("finds marks among other text, in any order and with any line ends", () => {
+  it("finds marks among other text, in any order and with any line ends", async () => {
     const noise = fc.constantFrom("", "\r\n", "subject=CN = x\n", `${ISSUER_MARK}s\n`, `not ${ISSUER_MARK}\n`);
     const marks = fc.constantFrom("", MARK, ` ${ISSUER_MARK} \r\n`);
     const property = fc.property(noise, marks, noise, fc.boolean(), (before, mark, after, isRootFirst) => {
@@ -62,6 +62,6 @@ describe("a CA file", () => {
       const { issuers } = caFile(...(isRootFirst ? [...ofRoot, TEAM] : [before, TEAM, ...ofRoot]), MARK);
       assert.deepEqual(issuers.map(({ subject }) => subject).sort(), [...(mark ? ["CN=root"] : []), "CN=team"]);
     });
-    fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 20 });
   });
 });

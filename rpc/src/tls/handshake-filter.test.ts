@@ -160,7 +160,7 @@ describe("a client behind the filter", () => {
   it("loses its connection if it asks for new keys and reads nothing @slow", async () => {
     const accepted = once(server, "connection");
     const wire = connectTcp(port, "127.0.0.1").on("error", () => undefined);
-    const socket = Duplex.from({ readable: wire, writable: wire }).on("error", () => undefined);
+    const socket = Duplex.from({ readable: wire, writable: wire } as never).on("error", () => undefined);
     let secret = "";
     connect({ ...own, socket, ciphers: "TLS_AES_128_GCM_SHA256", rejectUnauthorized: false })
       .on("keylog", (line) => (secret = /^CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)/.exec(String(line))?.[1] ?? secret))

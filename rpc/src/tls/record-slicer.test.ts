@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RecordSlicer } from "./record-slicer.js";
 
 describe("slices for TLS", () => {
-  it("end after 16 records or 16 KiB, wherever the chunks do @slow", () => {
+  it("end after 16 records or 16 KiB, wherever the chunks do @slow", async () => {
     const length = fc.oneof({ weight: 30, arbitrary: fc.nat(300) }, fc.nat(17_000));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(length, { minLength: 100 }), fc.integer({ min: 1, max: 40_000 }), (lengths, chunkBytes) => {
         const bytes = Buffer.concat(
           lengths.flatMap((one) => [Buffer.of(23, 3, 3, one >> 8, one), Buffer.alloc(one, 255)]),

@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ChainWriter, applyRestore, cutSource, inspectTarget, planRestore } from "@rhea/backup";
 import { memoryObjectStore, memoryScratch, objectCodec, resolvePoint, type Repository } from "@rhea/backup";
 import { createClient, type RheaClient } from "@rhea/client";
@@ -210,8 +210,8 @@ describe("a restore under faults", function () {
     [2, "@slow"],
     [40, "@long"],
   ] as const)
-    it(`ends with the source's digest after kills at random moments, in ${numRuns} worlds ${tag}`, () =>
-      fc.assert(fc.asyncProperty(fc.nat(), killAtRandom), { numRuns, endOnFailure: true }));
+    it(`ends with the source's digest after kills at random moments, in ${numRuns} worlds ${tag}`, async () =>
+      await fc.assert(fc.property(fc.nat(), killAtRandom), { numRuns, endOnFailure: true }));
 
   it("replaces a keyspace that a killed run has created after the next one's plan @slow", () => killAtRandom(29));
 

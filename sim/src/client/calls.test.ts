@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PartialWriteError } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { collect, rejection } from "@rhea/testkit";
+import { rejection } from "@rhea/testkit";
 import { wireError } from "./testing/fault-proxy.js";
 import { makeSimulation } from "./testing/simulation.js";
 
@@ -286,7 +286,7 @@ describe("scans", () => {
     const letter = fc.constantFrom(...Array.from("abcdefghij"));
     const key = fc.string({ unit: letter, minLength: 1, maxLength: 3 });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uniqueArray(key, { maxLength: 200 }),
         fc.uniqueArray(key, { maxLength: 4 }),
         fc.option(key, { nil: undefined }),
@@ -333,7 +333,7 @@ describe("scans", () => {
     assert.equal((first.value as { key: Buffer }).key.toString(), "a");
     assert.equal(proxy.seen.length, 2);
     await time.finish(iterator.return());
-    const last = await time.finish(collect(client.iterator({ bufSize: 5, reverse: true, limit: 20 })));
+    const last = await time.finish(Array.fromAsync(client.iterator({ bufSize: 5, reverse: true, limit: 20 })));
     assert.equal(last.map(({ key }) => key.toString()).join(""), "zyxwvutsrqponmlkjihg");
   });
 
@@ -345,7 +345,7 @@ describe("scans", () => {
     const reads = [client, snapshot].flatMap((from) => [
       from.scan(options),
       from.reverseScan({ ...options, limit: 2 }),
-      collect(from.iterator(options)),
+      Array.fromAsync(from.iterator(options)),
     ]);
     reads.push(client.scanPage(options).then(({ entries }) => entries));
     const results = await time.finish(Promise.all(reads));
@@ -378,7 +378,7 @@ describe("scans", () => {
     const longest = (last: string): string => "a".repeat(4095) + last;
     const keys = [longest("a"), longest("b"), longest("\xff"), "b", "\xff".repeat(4096)];
     await stores.write(keys);
-    const entries = await time.finish(collect(client.iterator({ bufSize: 1 })));
+    const entries = await time.finish(Array.fromAsync(client.iterator({ bufSize: 1 })));
     const seen = entries.map(({ key }) => key.toString("latin1"));
     assert.deepEqual(seen, keys);
   });

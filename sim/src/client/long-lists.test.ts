@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PartialWriteError } from "@rhea/client";
 import { LIMITS } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
@@ -40,7 +40,7 @@ describe("a list that does not fit into one command", () => {
       key: fc.constantFrom("a", "b", "h", "x"),
       ttlMs: fc.constantFrom(undefined, 1e6, 2e6, Infinity),
     });
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(entry, { maxLength: 20 }),
       fc.array(fc.boolean()),
       fc.constantFrom(undefined, undefined, 3e6),

@@ -3,7 +3,7 @@ import type { WatchEvent } from "@rhea/client";
 import type { AuditEvent } from "@rhea/common";
 import { CommandKind, ReadKind } from "@rhea/proto";
 import { createRandom, rejection } from "@rhea/testkit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { makeSimulation, makeWarmSimulation } from "./testing/simulation.js";
 
 const LETTERS = Array.from("bdfhjlnprtvx");
@@ -83,7 +83,7 @@ describe("packed calls", () => {
     it(`look the same as single ones through splits, kills and retries${isAudited ? ", also in the audit log" : ""} @slow`, async () => {
       const holds = async (seed: number) =>
         assert.deepEqual(await observe(seed, true, isAudited), await observe(seed, false, isAudited));
-      await fc.assert(fc.asyncProperty(fc.noShrink(fc.nat()), holds), { numRuns: 2 });
+      await fc.assert(fc.property(fc.noShrink(fc.nat()), holds), { numRuns: 2 });
     }).timeout(120_000);
   }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ReadOptions, RheaClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import {
@@ -140,7 +140,7 @@ describe("reads from replicas under cuts, changes of leaders and splits", () => 
       behind += run.behind;
       atLearner += proxy.seen.filter(({ storeId, command }) => storeId === 4 && command === undefined).length;
     };
-    await fc.assert(fc.asyncProperty(fc.noShrink(fc.nat()), holds), { numRuns: 2 });
+    await fc.assert(fc.property(fc.noShrink(fc.nat()), holds), { numRuns: 2 });
     assert.ok(behind > 0 && atLearner > 0, `nothing was tested: ${behind} stale answers, ${atLearner} at the learner`);
   }).timeout(120_000);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Entry, RheaClient } from "@rhea/client";
 import { SnapshotStep } from "@rhea/proto";
-import { collect, rejection } from "@rhea/testkit";
+import { rejection } from "@rhea/testkit";
 import { makeSimulation } from "./testing/simulation.js";
 
 type Simulation = Awaited<ReturnType<typeof makeSimulation>>;
@@ -55,7 +55,7 @@ const READS: Record<string, (kv: RheaClient) => Promise<string[]>> = {
     (await kv.multiGet([...KEYS, ...numbered(1_100)])).slice(0, 4).map(String),
   scan: async (kv) => valuesOf(await kv.scan()),
   "reverseScan with a limit": async (kv) => valuesOf(await kv.reverseScan({ limit: 4 })).reverse(),
-  iterator: async (kv) => valuesOf(await collect(kv.iterator({ bufSize: 1 }))),
+  iterator: async (kv) => valuesOf(await Array.fromAsync(kv.iterator({ bufSize: 1 }))),
   snapshot: async (kv) => {
     const snapshot = await kv.snapshot();
     const values = [await snapshot.get("a"), ...(await snapshot.multiGet(["b", "c"]))].map(String);
@@ -74,7 +74,7 @@ describe("an iterator", () => {
       await sim.time.finish(writeAll(sim.client, "1"));
       await sim.time.finish(sim.client.deleteAll(["b", "c"]));
       await pass(sim, 70_000);
-      assert.deepEqual(valuesOf(await sim.time.finish(collect(iterator))), ["0", "0", "0"]);
+      assert.deepEqual(valuesOf(await sim.time.finish(Array.fromAsync(iterator))), ["0", "0", "0"]);
     });
 
   it("pins nothing if one page has all that it needs, or if it opts out", async () => {
@@ -216,7 +216,7 @@ describe("a read of several regions", () => {
     assert.equal(await time.finish(client.get("d1")), undefined);
     const snapshot = await time.finish(client.snapshot());
     assert.deepEqual(keysOf(await time.finish(snapshot.scan({ limit: 2 }))), ["b", "d1"]);
-    assert.deepEqual(keysOf(await time.finish(collect(snapshot.iterator({ limit: 2 })))), ["b", "d1"]);
+    assert.deepEqual(keysOf(await time.finish(Array.fromAsync(snapshot.iterator({ limit: 2 })))), ["b", "d1"]);
   });
 
   it("refuses to be both consistent and stale", async () => {
@@ -269,7 +269,10 @@ describe("a snapshot", () => {
     await stores.elect(11, 3);
     await pass(sim, 70_000);
     assert.deepEqual(keysOf(await time.finish(snapshot.scan())), keys);
-    assert.deepEqual(keysOf(await time.finish(collect(snapshot.iterator({ reverse: true })))), keys.toReversed());
+    assert.deepEqual(
+      keysOf(await time.finish(Array.fromAsync(snapshot.iterator({ reverse: true })))),
+      keys.toReversed(),
+    );
     assert.deepEqual((await time.finish(snapshot.multiGet(["a0001", "new"]))).map(String), ["0", "undefined"]);
   });
 

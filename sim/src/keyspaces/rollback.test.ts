@@ -1,6 +1,6 @@
 /** Random sequences of writes, backups, deletions, and finished or interrupted restores, beside a client that polls. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ChainWriter, applyRestore, backupOnce, cutSource, inspectTarget, planRestore } from "@rhea/backup";
 import { keyHistory, memoryObjectStore, memoryScratch, objectCodec, readKeys, resolvePoint } from "@rhea/backup";
 import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
@@ -274,6 +274,6 @@ describe("a keyspace that is rolled back again and again", function () {
     [3, "@slow"],
     [30, "@long"],
   ] as const)
-    it(`is never empty, keeps its last archived users, and never lowers its revision, in ${numRuns} sequences ${tag}`, () =>
-      fc.assert(fc.asyncProperty(fc.nat(), runSequence), { numRuns, endOnFailure: true }));
+    it(`is never empty, keeps its last archived users, and never lowers its revision, in ${numRuns} sequences ${tag}`, async () =>
+      await fc.assert(fc.property(fc.nat(), runSequence), { numRuns, endOnFailure: true }));
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { overlaps } from "@rhea/common";
 import { RangeIndex, type RangeHolder } from "./range-index.js";
 
@@ -9,10 +9,10 @@ const holderOf = (start: string, end: string, regionId = 0): RangeHolder => ({
 });
 
 describe("the index of ranges", () => {
-  it("finds all that overlap a range, also among claims that overlap each other", () => {
+  it("finds all that overlap a range, also among claims that overlap each other", async () => {
     const bound = fc.constantFrom("", "a", "b", "c", "d", "e", "f");
     const range = fc.tuple(bound, bound).filter(([start, end]) => end === "" || start < end);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(range), range, (ranges, [start, end]) => {
         const index = new RangeIndex();
         for (const [at, one] of ranges.entries()) index.add(holderOf(...one, at));

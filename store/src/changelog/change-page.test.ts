@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isInRange, toLatin1 } from "@rhea/common";
 import { ChangeKind } from "@rhea/proto";
 import { isBefore, positionAt, sizeOf, type KeyChange } from "../format/changes.js";
@@ -28,11 +28,11 @@ describe("a page of changes", () => {
     assert.equal(new ChangePage(queryOf("15000", "15000\0"), positionAt(1), positionAt(3)).add(write(2)), false);
   });
 
-  it("holds exactly the changes of its range between its marks", () => {
+  it("holds exactly the changes of its range between its marks", async () => {
     const key = fc.constantFrom("a", "b", "c", "d", "e");
     const mark = fc.record({ step: fc.integer({ min: 1, max: 4 }), key });
     const log = fc.uniqueArray(mark, { selector: (one) => `${one.step}${one.key}`, size: "medium", maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         log,
         mark,

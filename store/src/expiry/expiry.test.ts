@@ -9,7 +9,6 @@ import {
   type CommandInit,
   type SweepInit,
 } from "@rhea/proto";
-import { collect } from "@rhea/testkit";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey } from "../format/keys.js";
 import { decodeApplyState } from "../format/region-record.js";
@@ -230,7 +229,7 @@ describe("an export of a replica", () => {
     await subject.env.time.advance(100);
     await put(subject, "c", "v");
     const slices = rowsInEngine(subject.kv.snapshot(), subject.region.descriptor, subject.internal.time.timestamp);
-    assert.deepEqual((await collect(slices)).flat(), [
+    assert.deepEqual((await Array.fromAsync(slices)).flat(), [
       { kind: "value", key: bytes("b"), value: bytes("v"), ttlMs: 400 },
       { kind: "value", key: bytes("c"), value: bytes("v") },
     ]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ChangeKind } from "@rhea/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeChunk, encodeChunk, positionAt } from "./changes.js";
 
 const bytes = fc.uint8Array().map((array) => Buffer.from(array));
@@ -19,8 +19,8 @@ const change = fc.record(
 );
 
 describe("a chunk of changes", () => {
-  it("decodes to what was encoded, with and without the optional fields", () => {
-    fc.assert(
+  it("decodes to what was encoded, with and without the optional fields", async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 4 }), (changes) => {
         const chunk = { from: positionAt(0), to: positionAt(1), changes };
         assert.deepEqual(decodeChunk(encodeChunk(chunk)), chunk);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CommandResult, FEATURE_LEVEL } from "@rhea/proto";
 import { encodeApplied } from "./command-result.js";
 import { decodeEntry, encodeEntry } from "./entry.js";
@@ -17,8 +17,8 @@ import {
 import { decodeEnvelope, encodeEnvelope } from "./value-envelope.js";
 
 describe("value envelope", () => {
-  it("gives back any value and refuses it under another key or with any bit flipped", () => {
-    fc.assert(
+  it("gives back any value and refuses it under another key or with any bit flipped", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), fc.nat(), fc.nat(), (bytes, at, bit) => {
         const envelope = encodeEnvelope("dkey", bytes, 2 ** 40 + 7);
         assert.deepEqual([...decodeEnvelope("dkey", envelope)], [...bytes]);
@@ -33,8 +33,8 @@ describe("value envelope", () => {
 });
 
 describe("keys", () => {
-  it("keep the order of ids and stay inside their ranges", () => {
-    fc.assert(
+  it("keep the order of ids and stay inside their ranges", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), fc.maxSafeNat(), (a, b) => {
         assert.equal(Math.sign(a - b), regionKey(a) < regionKey(b) ? -1 : regionKey(a) > regionKey(b) ? 1 : 0);
         assert.equal(sequenceOfKey(regionKey(a)), a);
@@ -104,8 +104,8 @@ describe("local records", () => {
 });
 
 describe("command result", () => {
-  it("written by hand has the general encoder's bytes", () => {
-    fc.assert(
+  it("written by hand has the general encoder's bytes", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }), (revision) => {
         assert.deepEqual([...encodeApplied(revision)], [...CommandResult.encode({ applied: true, revision }).finish()]);
       }),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ChangedKeys } from "./changed-keys.js";
 import type { ChangedKey } from "./key-chunk.js";
 import { TrackingBudget } from "./tracking-budget.js";
@@ -9,7 +9,7 @@ function listed(keys: ChangedKeys, since: number, revision: number): ChangedKey[
 }
 
 describe("changed keys", () => {
-  it("are exact from the tracked revision on, whatever was evicted", () => {
+  it("are exact from the tracked revision on, whatever was evicted", async () => {
     const key = fc.oneof(
       fc.nat(700).map((length) => "d\xff".padEnd(length, "x")),
       fc.constant({ start: "da", end: "e" }),
@@ -32,7 +32,7 @@ describe("changed keys", () => {
           assert.deepEqual(listed(keys, since, revisions.length), revisions.slice(since).flat());
       },
     );
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it("pass over revisions without keys, however many", () => {

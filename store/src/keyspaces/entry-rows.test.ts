@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { inSlices } from "../kv/engine.js";
 import { createFakeKv, openOverlay } from "../testing/fake-kv.js";
 import { EntryRows } from "./entry-rows.js";
@@ -24,7 +24,7 @@ describe("the rows of a keyspace's entry", () => {
 
   it("equal a plain map, however many they are, and show only when they are published @slow", async function () {
     this.timeout(60_000);
-    const property = fc.asyncProperty(fc.array(run, { minLength: 6 }), async (runs) => {
+    const property = fc.property(fc.array(run, { minLength: 6 }), async (runs) => {
       const kv = createFakeKv();
       const overlay = await openOverlay(kv);
       const rows = new EntryRows(overlay);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RowCache } from "./row-cache.js";
 
 /** Pairs with equal hashes, of equal and of different lengths. */
 const COLLIDING = ["declinate", "macallums", "costarring", "liquid"];
 
 describe("row cache", () => {
-  it("answers with the last value put, or with none, while its ring wraps around @slow", () => {
+  it("answers with the last value put, or with none, while its ring wraps around @slow", async () => {
     const anyKey = fc.constantFrom("", "a", "ab", "\x00\xff", ...COLLIDING);
     const anyStep = fc.tuple(anyKey, fc.constantFrom(undefined, 0, 1, 9, 15_000, 16_000, 20_000));
     const anySize = fc.constantFrom(0, 150_000, 300_000);
@@ -21,7 +21,7 @@ describe("row cache", () => {
         for (const [other, expected] of rows) assert.deepEqual(cache.get(other) ?? expected, expected);
       }
     });
-    fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 20 });
   });
 
   it("fills its size with the newest rows, and forgets them when it is cleared", () => {

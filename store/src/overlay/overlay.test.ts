@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { RheaError } from "@rhea/common";
 import { inSlices } from "../kv/engine.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
@@ -206,7 +206,7 @@ describe("overlay", () => {
       fc.record({ do: fc.constant("walk" as const), key, to: key, reverse: fc.boolean() }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { maxLength: 60, size: "max" }), async (actions) => {
+      fc.property(fc.array(action, { maxLength: 60, size: "max" }), async (actions) => {
         const kv = createFakeKv({ da: "0", dc: "0" });
         const overlay = await openOverlay(kv);
         const model = new Map([

@@ -1,7 +1,7 @@
 /**
  * The allowlist of JavaScript built-ins for stored procedures, and their cost in steps. It has only what the language
- * specifies exactly and Node 20 supports: no clock, randomness, locale, Unicode tables or approximated math. Changing
- * the list or a cost needs a feature level.
+ * specifies exactly and every release's Node has: no clock, randomness, locale, Unicode tables or approximated math.
+ * Changing the list or a cost needs a feature level.
  */
 import { CHAR, ITEM, PLAIN_CHAR, isObject, lengthOf, type Meter } from "./meter.js";
 

@@ -26,7 +26,7 @@ type Node = Acorn.AnyNode;
 const MAX_PROCEDURES = 64;
 /** Every entry that calls a procedure carries its code. */
 const MAX_CODE_BYTES = 32 << 10;
-/** What the oldest Node that we support can run. */
+/** Replicas of two releases run the same code, so this must not follow the version of Node. */
 const LANGUAGE = { ecmaVersion: 2022, sourceType: "module", locations: true, preserveParens: true } as const;
 /** Commonly used globals that the sandbox lacks. They are rejected at compile time instead of failing at run time. */
 const ABSENT = new Set(

@@ -9,7 +9,7 @@ import {
   type CommandInit,
   type ReadInit,
 } from "@rhea/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compileProcedures } from "../procedures/compile.js";
 import { decide } from "../region/commands/table.js";
 import { mayRead, mayWrite, permissionsOf } from "./grants.js";
@@ -21,7 +21,7 @@ const key = text.map((each) => Buffer.from(each));
 const grants = fc.array(fc.record({ prefix: text, access: fc.constantFrom("read", "write") }), { maxLength: 4 });
 
 describe("grants", () => {
-  it("let no command look at or change a key outside of the prefixes to write, whatever fields it has", () => {
+  it("let no command look at or change a key outside of the prefixes to write, whatever fields it has", async () => {
     const kind = fc.constantFrom(...Object.values(CommandKind).filter((each) => each !== CommandKind.CMD_DELETE_RANGE));
     const lock = fc.constant({ acquirer: Buffer.alloc(16), claim: 1, leaseMs: 100 });
     const procedure = fc.constant({ name: "all", version: 1 });
@@ -31,7 +31,7 @@ describe("grants", () => {
     const commands = fc
       .record({ kind, key, lock, procedure, entries: fc.array(fc.record({ key }), { maxLength: 3 }) })
       .map(command);
-    fc.assert(
+    await fc.assert(
       fc.property(grants, commands, (given, asked) => {
         if (!mayWrite(permissionsOf(given), asked)) return;
         const viewed: string[] = [];
@@ -56,10 +56,10 @@ describe("grants", () => {
     assert.deepEqual([new Set(allowed(own)), new Set(allowed(Buffer.from("b")))], [new Set([true]), new Set([false])]);
   });
 
-  it("cover a range exactly if they cover each key in it @slow", () => {
+  it("cover a range exactly if they cover each key in it @slow", async () => {
     const letters = ["", "a", "b", "c", "d"];
     const all = letters.flatMap((first) => letters.map((second) => first + second));
-    fc.assert(
+    await fc.assert(
       fc.property(grants, text, text, (given, start, end) => {
         fc.pre(end === "" || start < end);
         const inside = all.filter((each) => each >= start && (end === "" || each < end));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeSession } from "../format/session-record.js";
 import { SessionTable } from "./session-table.js";
 
@@ -145,7 +145,7 @@ describe("session table", () => {
     assert.equal(table.lookup(command(2 ** 53, 0)).kind, "acknowledged");
   });
 
-  it("takes no command for new twice whatever the clocks say and however users change, and stores the same bytes as a replica that restarts @slow", () => {
+  it("takes no command for new twice whatever the clocks say and however users change, and stores the same bytes as a replica that restarts @slow", async () => {
     const write = fc.record({ client: fc.nat(5), seq: fc.nat(6), lag: fc.nat(6), level: fc.constantFrom(2, 2, 3) });
     const step = fc.oneof({ arbitrary: write, weight: 5 }, fc.nat(10), fc.constant("restart"));
     const clocks = fc.array(fc.nat(30), { minLength: 42, maxLength: 42 });
@@ -174,6 +174,6 @@ describe("session table", () => {
         assert.equal(restarted.table.bytes, steady.table.bytes);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });

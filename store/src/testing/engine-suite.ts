@@ -1,6 +1,6 @@
 /** The suite that every key-value engine must pass. Called by a mocha test of the engine; not a test by itself. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { folderPerTest } from "@rhea/testkit";
 import type { KvEngine, KvIterator, KvRange } from "../kv/engine.js";
 import { readRows, writeRows } from "./kv-rows.js";
@@ -123,7 +123,7 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
       const operation = fc.tuple(key, fc.option(fc.string({ maxLength: 4, unit: "binary-ascii" })));
       const model = new Map<string, string>();
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(operation, { maxLength: 8 }),
           key,
           key,

@@ -1,4 +1,3 @@
-import { collect } from "@rhea/testkit";
 import { inSlices, type KvEngine, type KvEntry, type KvIterator } from "../kv/engine.js";
 
 /** Writes one batch. Text is Latin-1, and `undefined` deletes. */
@@ -13,5 +12,5 @@ export function writeRows(engine: KvEngine, rows: Record<string, Uint8Array | st
 
 /** Reads an iterator to its end, `sliceRows` at a time, and closes it. */
 export async function readRows(iterator: KvIterator, sliceRows: number): Promise<KvEntry[]> {
-  return (await collect(inSlices(iterator, sliceRows))).flat();
+  return (await Array.fromAsync(inSlices(iterator, sliceRows))).flat();
 }

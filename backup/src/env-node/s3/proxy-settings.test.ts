@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { chooseProxy } from "./proxy-settings.js";
 
 describe("choosing a proxy", () => {
@@ -25,9 +25,9 @@ describe("choosing a proxy", () => {
     }
   });
 
-  it("finds its entry after any others", () => {
+  it("finds its entry after any others", async () => {
     const block = fc.tuple(fc.oneof(fc.ipV4(), fc.ipV6()), fc.nat(200)).map((parts) => parts.join("/"));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(fc.string(), block)), fc.ipV4(), (others, host) => {
         assert.equal(choose(`https://${host}`, [...others, host].join()), undefined);
       }),

@@ -7,8 +7,6 @@ import { fromHttp } from "@aws-sdk/credential-provider-http";
 import { fromWebToken } from "@aws-sdk/credential-provider-web-identity";
 import { buildQueryString } from "@smithy/core/protocols";
 
-// On Node 20, the SDK warns that its later versions need Node 22. Users cannot act on that: the version is pinned.
-process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] = "true";
 // No provider below uses instance metadata. This also rules out the SDK's other lookups, such as that of the region.
 process.env["AWS_EC2_METADATA_DISABLED"] = "true";
 

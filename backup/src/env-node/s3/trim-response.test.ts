@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { listNames } from "../../testing/object-store-suite.js";
 import { openObjectStore } from "../open-object-store.js";
 import { reply, serversPerTest } from "./testing/servers.js";
@@ -14,7 +14,7 @@ describe("responses that are not in AWS's form", () => {
     openObjectStore("s3://b", { s3Endpoint: await serve(...handlers), env, backoffMs: 1 });
 
   it("are read and listed, whatever their dates", async () => {
-    const property = fc.asyncProperty(fc.stringMatching(/^[\w:+,. -]*$/), async (date) => {
+    const property = fc.property(fc.stringMatching(/^[\w:+,. -]*$/), async (date) => {
       const element = date === "" ? "<LastModified/>" : `<LastModified>${date}</LastModified>`;
       const body = `<ListBucketResult><Contents><Key>x</Key>${element}</Contents></ListBucketResult>`;
       const store = await open(reply(200, body, { "last-modified": date, expires: date, [RETAIN_UNTIL]: date }));

@@ -77,7 +77,7 @@ export async function startLoopbackServers() {
   const socks = net.createServer((socket) => {
     socket.once("data", () => {
       socket.write("\x05\x00");
-      socket.once("data", (request) =>
+      socket.once("data", (request: Buffer) =>
         relay(socket, String(request.subarray(5, -2)), "\x05\x00\x00\x01".padEnd(10, "\x00")),
       );
     });

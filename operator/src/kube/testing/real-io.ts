@@ -5,6 +5,9 @@ import type { AddressInfo } from "node:net";
 import nock from "nock";
 import type { KubeEndpoint } from "../endpoint.js";
 
+// Importing nock intercepts every socket of the process, also those of other tests.
+nock.restore();
+
 /** Turns the event loop until `holds`; for I/O that is on its way. Throws when it never comes. */
 export async function until(holds: () => boolean, what: string): Promise<void> {
   for (let turns = 0; turns < 200_000; turns += 1) {
@@ -35,11 +38,14 @@ export function endpointAt(server: string, tokens: readonly string[] = ["t"]): K
  * test.
  */
 export function useNock(): void {
-  beforeEach(() => nock.enableNetConnect("127.0.0.1"));
+  beforeEach(() => {
+    nock.activate();
+    nock.enableNetConnect("127.0.0.1");
+  });
   afterEach(() => {
     nock.abortPendingRequests();
     nock.cleanAll();
-    nock.enableNetConnect();
+    nock.restore();
   });
 }
 

@@ -1,6 +1,6 @@
 /** The suite that every `RaftLog` must pass. Called by a mocha test of the log; not a test by itself. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { StorageCompactedError, StorageUnavailableError } from "../../core/errors.js";
 import type { ConfState } from "../../core/types.js";
 import type { GroupLog, LogRecord, RaftLog } from "../api.js";
@@ -237,7 +237,7 @@ export function describeRaftLog(name: string, create: () => OpenLog): void {
         count: fc.integer({ min: 1, max: 6 }),
       });
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+        fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
           const groupId = [...log.groups()].length + 1;
           await log.append([created(groupId)]);
           let model: string[] = [];

@@ -53,7 +53,7 @@ describe("peers as text", () => {
     throws(() => parseConfiguration("a:1,b"), /peer "b"/);
   });
 
-  it("writes what it reads", () => {
+  it("writes what it reads", async () => {
     const peer = fc.record({
       host: fc.stringMatching(/^[a-z0-9][a-z0-9.-]{0,20}$/),
       port: fc.integer({ min: 1, max: 65_535 }),
@@ -61,7 +61,7 @@ describe("peers as text", () => {
       priority: fc.option(fc.integer({ min: -1, max: 1000 }), { nil: undefined }),
       learner: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(peer, ({ host, port, index, priority, learner }) => {
         const tail = priority === undefined ? (index === undefined ? "" : `:${index}`) : `:${index ?? ""}:${priority}`;
         const read = parsePeer(`${host}:${port}${tail}${learner ? "/learner" : ""}`);
@@ -80,12 +80,12 @@ describe("peers as text", () => {
     deepEqual(ids("b:2,a:1:2,c:3"), ["a:1=2", "b:2=1", "c:3=3"]);
   });
 
-  it("gives first members distinct ids, the same in every order, whatever their indexes", () => {
+  it("gives first members distinct ids, the same in every order, whatever their indexes", async () => {
     const lists = fc
       .array(fc.oneof(fc.nat(3), fc.integer({ min: 900, max: 903 })), { minLength: 1, maxLength: 7 })
       .map((indexes) => indexes.map((index, at) => `host:${at + 1}:${index}`))
       .chain((peers) => fc.tuple(fc.constant(peers), fc.shuffledSubarray(peers, { minLength: peers.length })));
-    fc.assert(
+    await fc.assert(
       fc.property(lists, ([peers, shuffled]) => {
         const members = firstPeers(parseConfiguration(peers.join()));
         equal(new Set(members.map(({ peerId }) => peerId).filter((id) => id > 0)).size, peers.length);

@@ -44,9 +44,9 @@ describe("rebalancing leaders", () => {
     ok(moves.every(({ to }) => to.storeId === 3));
   });
 
-  it("comes within one of even wherever every process has a voter of every group, and moves no group twice", () => {
+  it("comes within one of even wherever every process has a voter of every group, and moves no group twice", async () => {
     const start = fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(start, (leaders) => {
         const voters = [1, 2, 3, 4, 5].map((id) => peer(id));
         const groups = leaders.map((leader, i) => led(i + 1, leader, voters));

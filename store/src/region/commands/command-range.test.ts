@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fromLatin1, isInRange } from "@rhea/common";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
 import { keyOutOfRange } from "./command-range.js";
@@ -13,8 +13,8 @@ const stray = (init: CommandInit, start: string, end: string) => {
 };
 
 describe("the keys that a region does not own", () => {
-  it("are told as the order of strings tells them", () => {
-    fc.assert(
+  it("are told as the order of strings tells them", async () => {
+    await fc.assert(
       fc.property(text, text, text, (key, start, end) => {
         const isOwned = stray({ kind: CommandKind.CMD_PUT, key: fromLatin1(key) }, start, end) === undefined;
         assert.equal(isOwned, isInRange(key, start, end));

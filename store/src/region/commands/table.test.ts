@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Command, CommandKind, isPackOfPuts, encodeLock, type CommandInit } from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
@@ -169,13 +169,13 @@ describe("commands", () => {
     });
   });
 
-  it("each row says truly which keys it reads, and whether it grows", () => {
+  it("each row says truly which keys it reads, and whether it grows", async () => {
     const small = fc.constantFrom("a", "b").map(bytes);
     const fields = { key: small, value: small, expect: fc.option(small) };
     const lock = encodeLock({ acquirer: Buffer.alloc(16), claim: 1, fencingToken: 1, endsAt: 1, context: bytes("") });
     const kind = fc.constantFrom(...Object.values(CommandKind));
     const commands = fc.record({ kind, ...fields, entries: fc.array(fc.record(fields), { maxLength: 2 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(commands, fc.constantFrom(undefined, Buffer.alloc(8)), (init, stored) => {
         const command = Command.decode(Command.encode(init).finish());
         if (command.kind === CommandKind.CMD_RAISE_SEQUENCES)

@@ -18,7 +18,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 automountServiceAccountToken: true
 ---
 # Source: rhea/templates/crds.yaml
@@ -67,7 +67,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   name: rheabackups.rheakv.io
 spec:
   group: rheakv.io
@@ -224,7 +224,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   name: rheaclusters.rheakv.io
 spec:
   group: rheakv.io
@@ -3819,7 +3819,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   name: rheadata.rheakv.io
 spec:
   group: rheakv.io
@@ -4094,7 +4094,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   name: rheakeyspaces.rheakv.io
 spec:
   group: rheakv.io
@@ -4444,7 +4444,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   name: rheastores.rheakv.io
 spec:
   group: rheakv.io
@@ -4658,7 +4658,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   name: rheausers.rheakv.io
 spec:
   group: rheakv.io
@@ -4901,7 +4901,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   - apiGroups: [""]
     resources: [namespaces, nodes, persistentvolumes]
@@ -4972,7 +4972,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -4988,7 +4988,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -5013,7 +5013,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -5035,7 +5035,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -5059,7 +5059,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -5077,7 +5077,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -5097,7 +5097,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -5118,7 +5118,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   type: ClusterIP
   selector:
@@ -5141,7 +5141,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -5159,7 +5159,7 @@ spec:
         app.kubernetes.io/instance: rhea
         app.kubernetes.io/name: rhea-operator
         app.kubernetes.io/part-of: rhea
-        app.kubernetes.io/version: 0.5.0
+        app.kubernetes.io/version: 0.6.0
     spec:
       serviceAccountName: rhea-operator
       automountServiceAccountToken: true
@@ -5173,11 +5173,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: rhea:0.5.0
+          image: rhea:0.6.0
           imagePullPolicy: IfNotPresent
           command: [rhea-operator]
           args:
-            - --default-image=rhea:0.5.0
+            - --default-image=rhea:0.6.0
             - --leader-election-namespace=$(POD_NAMESPACE)
             - --health-address=0.0.0.0:8081
             - --log-level=info
@@ -5244,4 +5244,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 3e3f3c40a0a72dd0d13de61cc9c209bc4997e7a5b65f5bcc56b1fb7115d0e466
+# checksum: e9fc8eda78b64013170b6a5797c2f670252ab18eac48d9d7f8de5b5326af0561

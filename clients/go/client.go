@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const version = "0.5.0"
+const version = "0.6.0"
 
 // Config says how to reach the gateways. With a RheaUser's Secret at /var/run/rhea, no field is required.
 type Config struct {

@@ -24,10 +24,13 @@ export { routeDnsNames, routeSettings } from "./keyspace-routes.js";
 export {
   DEFAULT_MAX_USERS,
   boundProblem,
+  claimRule,
+  commonAccess,
   grantProblem,
   isPrefixReserved,
   prefixProblem,
   teamPrefix,
+  usedPrefixMessage,
   wantedAccess,
   type Access,
 } from "./teams.js";

@@ -1,10 +1,13 @@
 /** The bound that `spec.teams` puts on each team's namespace. Pure. */
 import { quantityBytes, type RheaClusterSpec, type RheaUserSpec, type TeamsSpec, type UserSpec } from "@rhea/resources";
+import type { ClaimRule } from "@rhea/resources/data";
 
 export const DEFAULT_MAX_USERS = 32;
 
 /** What a RheaUser asks for, with its defaults. */
 export type Access = Required<Pick<UserSpec, "grants" | "quota" | "serviceAccounts">>;
+
+type Grant = Access["grants"][number];
 
 export interface Refusal {
   readonly reason: "PrefixReserved" | "PrefixNotAllowed" | "QuotaNotAllowed" | "ServiceAccountNotAllowed";
@@ -40,36 +43,79 @@ export function isPrefixReserved(cluster: RheaClusterSpec, namespace: string): b
   );
 }
 
-/**
- * Explains why a namespace does not get the prefix of its name: the cluster uses keys there for someone else. Otherwise
- * whoever can choose the name of a namespace could choose whose keys to get. A data grant of the whole prefix says that
- * they are the namespace's own.
- */
-export function prefixProblem(cluster: RheaClusterSpec, namespace: string): string | undefined {
-  const { teams, users = [], dataGrants = [] } = cluster;
+/** Whether the user's credentials reach the namespace, which makes its keys that team's. */
+function isDeliveredTo({ secretNamespaces = [], serviceAccounts = [] }: UserSpec, namespace: string): boolean {
+  return secretNamespaces.includes(namespace) || serviceAccounts.some((account) => account.namespace === namespace);
+}
+
+/** A grant of all keys says nothing about whose these are. */
+const touches = (namespace: string, prefix: string) => prefix !== "" && overlaps(teamPrefix(namespace), prefix);
+
+/** The grants under the namespace's prefix that `spec.users` gives to others. */
+function foreignGrants({ users = [] }: RheaClusterSpec, namespace: string): Grant[] {
+  return users
+    .filter((user) => !isDeliveredTo(user, namespace))
+    .flatMap(({ grants }) => grants.filter(({ prefix }) => touches(namespace, prefix)));
+}
+
+/** `use` says for whom, and names no other team. */
+export function usedPrefixMessage(namespace: string, use = "somebody else"): string {
   const own = teamPrefix(namespace);
-  if (isGrantedWhole(cluster, namespace)) return undefined;
-  // A grant of all keys says nothing about whose these are.
-  const isClaimed = (prefix: string) => prefix !== "" && overlaps(own, prefix);
-  const writer = users.find(
-    ({ grants, secretNamespaces = [], serviceAccounts = [] }) =>
-      grants.some(({ prefix, access }) => access === "write" && isClaimed(prefix)) &&
-      !secretNamespaces.includes(namespace) &&
-      !serviceAccounts.some((account) => account.namespace === namespace),
-  );
-  const granted = dataGrants.find((grant) => grant.namespace !== namespace && isClaimed(grant.prefix));
-  const use = [
-    isPrefixReserved(cluster, namespace) && "spec.teams.reservedPrefixes",
-    teams?.sharedPrefixes?.some((prefix) => overlaps(own, prefix)) && "spec.teams.sharedPrefixes",
-    writer && `the user ${writer.name} in spec.users`,
-    granted && `the data grant of namespace ${granted.namespace}`,
-  ].find((text) => typeof text === "string");
-  if (use === undefined) return undefined;
   return `the cluster uses keys under ${own} for ${use}: use a namespace of another name, or have its owner add { namespace: ${namespace}, prefix: ${own} } to spec.dataGrants`;
 }
 
+/**
+ * Explains why a namespace does not get the prefix of its name: the cluster's spec gives keys there to someone else.
+ * Otherwise whoever can choose the name of a namespace could choose whose keys to get. A data grant of the whole prefix
+ * says that they are the namespace's own.
+ */
+export function prefixProblem(cluster: RheaClusterSpec, namespace: string): string | undefined {
+  const { teams, dataGrants = [] } = cluster;
+  if (isGrantedWhole(cluster, namespace)) return undefined;
+  const use = [
+    isPrefixReserved(cluster, namespace) && "spec.teams.reservedPrefixes",
+    teams?.sharedPrefixes?.some((prefix) => overlaps(teamPrefix(namespace), prefix)) && "spec.teams.sharedPrefixes",
+    foreignGrants(cluster, namespace).some(({ access }) => access === "write") && "a user in spec.users",
+    dataGrants.some((grant) => grant.namespace !== namespace && touches(namespace, grant.prefix)) &&
+      "another namespace's data grant",
+  ].find((text) => typeof text === "string");
+  return use && usedPrefixMessage(namespace, use);
+}
+
+/**
+ * When a namespace that has never had the prefix of its name gets it. Somebody who may read there expects the keys of
+ * an earlier writer, but does not take a prefix from a team that has it.
+ */
+export function claimRule(cluster: RheaClusterSpec, namespace: string): ClaimRule {
+  const writesAll = ({ prefix, access }: Grant) => access === "write" && teamPrefix(namespace).startsWith(prefix);
+  if (prefixProblem(cluster, namespace) !== undefined) return "never";
+  const isGiven =
+    isGrantedWhole(cluster, namespace) ||
+    cluster.users?.some((user) => isDeliveredTo(user, namespace) && user.grants.some(writesAll)) === true;
+  if (isGiven) return "always";
+  return foreignGrants(cluster, namespace).length > 0 ? "never" : "ifUnused";
+}
+
+/** The access that both give. */
+export function commonAccess(a: Access, b: Access): Access {
+  const overlap = (x: Grant, y: Grant): Grant => ({
+    prefix: x.prefix.length > y.prefix.length ? x.prefix : y.prefix,
+    access: x.access === "write" ? y.access : "read",
+  });
+  const grants = a.grants.flatMap((x) =>
+    b.grants.filter((y) => overlaps(x.prefix, y.prefix)).map((y) => overlap(x, y)),
+  );
+  return {
+    grants: [...new Map(grants.map((grant) => [`${grant.access} ${grant.prefix}`, grant])).values()],
+    quota: quantityBytes(b.quota) < quantityBytes(a.quota) ? b.quota : a.quota,
+    serviceAccounts: a.serviceAccounts.filter(({ namespace, name }) =>
+      b.serviceAccounts.some((other) => other.namespace === namespace && other.name === name),
+    ),
+  };
+}
+
 export function grantProblem(
-  { prefix, access }: Access["grants"][number],
+  { prefix, access }: Grant,
   namespace: string,
   { sharedPrefixes = [] }: TeamsSpec,
 ): string | undefined {

@@ -5,7 +5,7 @@ import { createLogger, nodeClock, nodeRng, nodeScheduler, runMain, type MainCont
 import { CommanderError } from "commander";
 import { connectKeyspaceStore } from "@rhea/resources/env-node";
 import { readAgentStatus } from "../env-node/agent-status.js";
-import { connectNativeStore, connectPd } from "../env-node/pd-connector.js";
+import { connectNativeStore, connectPd, connectPrefixes } from "../env-node/pd-connector.js";
 import { createKubeClient, loadKubeConfig } from "../kube/index.js";
 import { createPlatformMetrics, startOperator } from "../platforms/kubernetes/index.js";
 import { createRuntimeMetrics, startHealthServer } from "../runtime/index.js";
@@ -54,6 +54,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     client,
     logger,
     connectPd,
+    connectPrefixes,
     connectData: { native: connectNativeStore, keyspace: connectKeyspaceStore },
     readAgentStatus,
     settings: {

@@ -7,8 +7,8 @@ import { connectAdmin } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
-import { nativeStore, type DataStore } from "@rhea/resources/data";
-import type { PdTarget } from "../platforms/kubernetes/index.js";
+import { claimPrefix, nativeStore, type DataStore } from "@rhea/resources/data";
+import type { PdTarget, PrefixStore } from "../platforms/kubernetes/index.js";
 
 const TIMEOUT_MS = 3_000;
 
@@ -26,12 +26,23 @@ export function connectPd({ addresses, clusterId, dial, tls }: PdTarget): Admin 
 }
 
 /** Creates a client of the native store, which connects at its first call. */
-export function connectNativeStore({ addresses, clusterId, dial, tls }: PdTarget): DataStore {
+export function connectNativeStore(target: PdTarget): DataStore {
+  const { client, close } = connectClient(target);
+  return { ...nativeStore(client), close };
+}
+
+/** Its calls fail soon, because a cluster's reconcile waits for them. */
+export function connectPrefixes(target: PdTarget): PrefixStore {
+  const { client, close } = connectClient(target, { timeoutMs: TIMEOUT_MS / 2 });
+  return { claim: (namespace, rule) => claimPrefix(client, namespace, rule), close };
+}
+
+function connectClient({ addresses, clusterId, dial, tls }: PdTarget, options: { timeoutMs?: number } = {}) {
   const credentials = tls && writeCredentials(tls);
   const net = grpcNet({ dial, tls: credentials?.files });
   const environment = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, net };
-  const store = nativeStore(createClient({ pd: [...addresses], clusterId }, environment));
-  return { ...store, close: () => store.close().finally(credentials?.remove) };
+  const client = createClient({ pd: [...addresses], clusterId, ...options }, environment);
+  return { client, close: () => client.close().finally(credentials?.remove) };
 }
 
 /** The transport takes only files, so the PEM texts go into a private temporary directory. */

@@ -1,10 +1,19 @@
 /**
- * Looks up which RheaData objects own keys, from the ownership records that records.ts describes. The answers are only
- * for display and advice, so a damaged record counts as no owner.
+ * Looks up which RheaData objects own keys, from the ownership records that records.ts describes. Where the answer is
+ * only for display and advice, a damaged record counts as no owner.
  */
 import type { RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { RECORD_PREFIX, claimPath, decodeClaims, decodeInventory, type Claim } from "./records.js";
+import {
+  RECORD_PREFIX,
+  claimPath,
+  decodeClaims,
+  decodeInventory,
+  inventoryKey,
+  type Claim,
+  type DataRef,
+} from "./records.js";
+import type { DataStore } from "./store.js";
 
 /** The caller has no grant for the record, its key would be too long, or something else was written there. */
 const NO_RECORD: readonly string[] = ["PERMISSION_DENIED", "KEY_TOO_LARGE", "OPERATION_REFUSED"];
@@ -45,4 +54,10 @@ export async function dataObjectsAt(client: Pick<RheaClient, "iterator">, prefix
     }
   }
   return [...names];
+}
+
+/** Who applies the object, according to the store. Throws OPERATION_REFUSED if its record is damaged. */
+export async function managerIn(store: DataStore, object: DataRef): Promise<string | undefined> {
+  const key = inventoryKey(object);
+  return decodeInventory(key, (await store.read([key])).get(key))?.manager;
 }

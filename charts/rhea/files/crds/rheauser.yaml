@@ -47,7 +47,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: RheaUserSpec asks for access within the cluster's spec.teams. If an edit asks for more, the earlier settings stay in force.
+              description: RheaUserSpec asks for access within the cluster's spec.teams. What an edit asks for beyond that is refused, and what it takes away always ends.
               type: object
               required: [clusterName]
               x-kubernetes-validations:

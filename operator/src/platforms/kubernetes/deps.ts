@@ -9,6 +9,7 @@ import { RESOURCES, type InformerView, type KubeClient, type KubeObject, type Re
 import type { EventRecorder, Expectations } from "../../runtime/index.js";
 import type { ReconcilerState } from "./reconciler-state.js";
 import type { TeamDirectory } from "./users/directory.js";
+import type { PrefixStore } from "./users/prefix-claims.js";
 import type { PlatformMetrics } from "./metrics.js";
 
 /** A RheaCluster as the API server keeps it. */
@@ -85,6 +86,8 @@ export interface PlatformDeps extends Pick<Environment, "clock" | "rng" | "logge
   readonly teams?: TeamDirectory;
   /** Creates an admin client, which connects lazily. */
   readonly connectPd: (target: PdTarget) => Admin;
+  /** Connects lazily. Absent: no namespace gets the prefix of its name. */
+  readonly connectPrefixes?: (target: PdTarget) => PrefixStore;
   /** Reads `/status` of the backup agent at HOST:PORT. Absent: no agent answers. */
   readonly readAgentStatus?: (address: string) => Promise<unknown>;
   /**

@@ -7,3 +7,4 @@
 export { createPlatformMetrics } from "./metrics.js";
 export { startOperator } from "./startup/operator.js";
 export type { PdTarget } from "./deps.js";
+export type { PrefixStore } from "./users/prefix-claims.js";

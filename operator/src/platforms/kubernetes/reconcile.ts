@@ -58,7 +58,7 @@ export async function reconcileCluster(
 
 /** Releases the connection, state and metrics of a deleted cluster. */
 export function forgetCluster({ reconcilerStates, expectations, metrics, teams }: PlatformDeps, key: string): void {
-  teams?.publish(key, new Map());
+  teams?.forget(key);
   reconcilerStates.get(key)?.dropPd();
   reconcilerStates.delete(key);
   expectations.forget(key);

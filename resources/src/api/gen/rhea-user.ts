@@ -17,7 +17,7 @@ export interface UserServiceAccount {
   readonly namespace?: string;
 }
 
-/** RheaUserSpec asks for access within the cluster's spec.teams. If an edit asks for more, the earlier settings stay in force. */
+/** RheaUserSpec asks for access within the cluster's spec.teams. What an edit asks for beyond that is refused, and what it takes away always ends. */
 export interface RheaUserSpec {
   /** Name of the RheaCluster. Immutable. */
   readonly clusterName: string;
@@ -76,7 +76,7 @@ export interface RheaUser {
   /** Always RheaUser. */
   readonly kind?: string;
   readonly metadata?: ObjectMeta;
-  /** RheaUserSpec asks for access within the cluster's spec.teams. If an edit asks for more, the earlier settings stay in force. */
+  /** RheaUserSpec asks for access within the cluster's spec.teams. What an edit asks for beyond that is refused, and what it takes away always ends. */
   readonly spec: RheaUserSpec;
   /** RheaUserStatus is the most recently observed state of the user. Read-only. */
   readonly status?: RheaUserStatus;
@@ -125,7 +125,7 @@ export const RHEA_USER_SCHEMA: Readonly<Record<string, unknown>> = {
       "type": "object"
     },
     "spec": {
-      "description": "RheaUserSpec asks for access within the cluster's spec.teams. If an edit asks for more, the earlier settings stay in force.",
+      "description": "RheaUserSpec asks for access within the cluster's spec.teams. What an edit asks for beyond that is refused, and what it takes away always ends.",
       "type": "object",
       "required": [
         "clusterName"

@@ -6,7 +6,7 @@ import { RESOURCES } from "../../../kube/index.js";
 import { CLUSTERS } from "../deps.js";
 import { KEYSPACES } from "../keyspaces/observed.js";
 import { KeyspaceFixture } from "../keyspaces/testing/keyspace-fixture.js";
-import { TEAMS } from "../users/testing/teams-fixture.js";
+import { TEAMS, prefixStore } from "../users/testing/teams-fixture.js";
 import { findTarget, managerOf, type TargetDeps } from "./target.js";
 
 async function start() {
@@ -86,19 +86,40 @@ describe("a RheaData of a standby", () => {
 });
 
 describe("a RheaData of a team", () => {
-  it("may write under its namespace's prefix, unless that is reserved", async () => {
+  it("may write under its namespace's prefix, unless that is reserved or has other keys", async () => {
     const { fixture, deps } = await start();
     fixture.api.edit(CLUSTERS, "demo", { spec: { teams: { ...TEAMS, sharedPrefixes: ["shared/"] } } });
     const labels = TEAMS.namespaceSelector.matchLabels;
-    for (const name of ["shop", "shared"]) fixture.namespaces.set(name, { metadata: { labels } });
+    for (const name of ["shop", "shared", "prices", "old"]) fixture.namespaces.set(name, { metadata: { labels } });
     fixture.namespaces.set("stranger", {});
+    const prefixes = { used: new Set(["prices", "old"]), recorded: new Set<string>(), isDown: false };
+    const inventory = {
+      sequence: 1,
+      generation: 1,
+      manager: managerOf("old"),
+      salt: "",
+      digest: "",
+      keys: [],
+      secretKeys: [],
+    };
+    const records = new Map([[".rheadata/old/@a", Buffer.from(JSON.stringify(inventory))]]);
+    const native = () => ({ read: () => Promise.resolve(records) }) as unknown as DataStore;
+    const own = {
+      teams: fixture.teams,
+      connectPrefixes: () => prefixStore(prefixes),
+      connectData: { ...deps.connectData, native },
+    };
     const resultOf = async ([namespace = "", prefix = ""]: string[]) => {
-      const object = { metadata: { namespace }, spec: { clusterName: "demo", clusterNamespace: "ns", prefix } };
-      const target = await findTarget({ ...deps, teams: fixture.teams }, object, new AbortController().signal);
+      const object = {
+        metadata: { namespace, name: "a" },
+        spec: { clusterName: "demo", clusterNamespace: "ns", prefix },
+      };
+      const target = await findTarget({ ...deps, ...own }, object, new AbortController().signal);
       return target.kind === "found" ? "found" : target.reason;
     };
     const cases = ["shop shop/a/", "shop shop", "shop shared/", "shared shared/", "stranger stranger/", "new new/"];
     const results = await Promise.all(cases.map((each) => resultOf(each.split(" "))));
     assert.deepEqual(results, ["found", "NotGranted", "NotGranted", "NotGranted", "NotGranted", "ClusterNotReady"]);
+    assert.deepEqual([await resultOf(["prices", "prices/"]), await resultOf(["old", "old/"])], ["NotGranted", "found"]);
   });
 });

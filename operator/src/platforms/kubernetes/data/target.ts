@@ -1,17 +1,19 @@
 /**
  * Decides which store a RheaData refers to, and whether its namespace may write there.
  *
- * The native store is written with the cluster administrator's certificate, so `grantProblem` is the only check that
- * keeps a namespace out of others' keys. A keyspace is written with the tenant's own certificate.
+ * The native store is written with the cluster administrator's certificate, so `grantProblem` and `claimed` are the
+ * only checks that keep a namespace out of others' keys. A keyspace is written with the tenant's own certificate.
  */
-import type { DataConnections, StoreAddress } from "@rhea/resources/data";
+import { managerIn, type DataConnections, type StoreAddress } from "@rhea/resources/data";
 import {
+  claimRule,
   clusterNamespaceOf,
   isCrossNamespace,
   keyspaceNameOf,
   namespaceProblem,
   prefixProblem,
   teamPrefix,
+  usedPrefixMessage,
 } from "../../../api/index.js";
 import { keyOf, objectKey } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
@@ -20,9 +22,13 @@ import type { Caches, DataConnectors, PlatformDeps } from "../deps.js";
 import { KEYSPACES, observeCluster, type ObservedCluster, type RheaKeyspaceObject } from "../keyspaces/observed.js";
 import { canPollPd, targetOf } from "../observe/pd-connection.js";
 import { isRheaReady } from "../observe/readiness.js";
+import { PrefixClaims } from "../users/prefix-claims.js";
 import { problem, type Problem, type RheaDataObject } from "./status.js";
 
-export interface TargetDeps extends Pick<PlatformDeps, "kube" | "caches" | "clock" | "settings" | "teams"> {
+export interface TargetDeps extends Pick<
+  PlatformDeps,
+  "kube" | "caches" | "clock" | "settings" | "teams" | "connectPrefixes"
+> {
   readonly connectData: DataConnectors;
   readonly connections: DataConnections;
   /** Undefined for a namespace that the operator does not watch. */
@@ -93,7 +99,8 @@ export async function findTarget(
     objectUid: metadata?.uid,
     connect,
   });
-  if (spec.keyspaceName === undefined) return found(pd.tls, () => deps.connectData.native(pd));
+  const native = found(pd.tls, () => deps.connectData.native(pd));
+  if (spec.keyspaceName === undefined) return claimed(deps, object, objects, native);
 
   const keyspace = await deps.kube.find(KEYSPACES, { ...keyOf(object), name: spec.keyspaceName }, { signal });
   if (keyspace === undefined || `${clusterNamespaceOf(keyspace)}/${keyspace.spec.clusterName}` !== key)
@@ -111,6 +118,31 @@ export async function findTarget(
     .map((name) => memberAddress(objects.identity, "store", name).replace(/\d+$/, String(PORTS.etcd)));
   const target = { name: keyspaceNameOf(keyspace), addresses, tls: { ca: trust, cert, key: privateKey } };
   return found(target, () => deps.connectData.keyspace({ ...target, dial: pd.dial }));
+}
+
+/** Returns the target, unless the object has it only by its namespace's name, and those keys are somebody else's. */
+async function claimed(
+  deps: TargetDeps,
+  data: RheaDataObject,
+  objects: ClusterObjects,
+  target: Target,
+): Promise<Target | Problem> {
+  if (!target.isGranted || isGranted(data, objects)) return target;
+  const { teams, clock, connectPrefixes } = deps;
+  const { namespace = "" } = data.metadata ?? {};
+  const claims = teams?.claimsOf(objects.key, objects.identity.uid) ?? new PrefixClaims();
+  const rules = new Map([[namespace, claimRule(objects.object.spec, namespace)]]);
+  const pd = targetOf(deps, objects, { view: undefined, pdFailures: 0 });
+  if (connectPrefixes !== undefined) await claims.refresh(rules, clock, () => connectPrefixes(pd));
+  const claim = claims.of(namespace);
+  if (claim.kind === "own") return target;
+  if (claim.kind === "unknown")
+    return problem("ClusterNotReady", `it is not known yet whether ${teamPrefix(namespace)} is in use: ${claim.why}`);
+  // The keys may be its own, from before the cluster kept records of teams' prefixes.
+  const { store } = deps.connections.open(objectKey(data), target);
+  if ((await managerIn(store, { name: keyOf(data).name, prefix: data.spec.prefix })) === managerOf(namespace))
+    return target;
+  return problem("NotGranted", usedPrefixMessage(namespace));
 }
 
 function roleProblem(
@@ -149,19 +181,23 @@ function targetWithoutSecret(
   return problem("KeyspaceNotFound", `RheaKeyspace ${name} is being deleted, and its certificate is gone`);
 }
 
-function grantProblem(
-  data: RheaDataObject,
-  { key, object: cluster }: ClusterObjects,
-  isTeam: boolean,
-): string | undefined {
+/** Whether it may write its native keys without being a team's. */
+function isGranted(data: RheaDataObject, { object: cluster }: ClusterObjects): boolean {
+  const { dataGrants = [] } = cluster.spec;
+  const { namespace } = keyOf(data);
+  return (
+    !isCrossNamespace(data) ||
+    dataGrants.some((grant) => grant.namespace === namespace && data.spec.prefix.startsWith(grant.prefix))
+  );
+}
+
+function grantProblem(data: RheaDataObject, objects: ClusterObjects, isTeam: boolean): string | undefined {
+  const { key, object: cluster } = objects;
   const { keyspaceName, prefix } = data.spec;
   if (keyspaceName !== undefined)
     return isTeam ? undefined : namespaceProblem(data, cluster.spec.etcd?.allowedNamespaces);
   const { namespace = "" } = keyOf(data);
-  const isGranted = cluster.spec.dataGrants?.some(
-    (grant) => grant.namespace === namespace && prefix.startsWith(grant.prefix),
-  );
-  if (isGranted === true || !isCrossNamespace(data)) return undefined;
+  if (isGranted(data, objects)) return undefined;
   if (isTeam && prefix.startsWith(teamPrefix(namespace))) return prefixProblem(cluster.spec, namespace);
   const own = isTeam ? `start it with ${teamPrefix(namespace)}, or ` : "";
   return `RheaCluster ${key} does not grant prefix ${JSON.stringify(prefix)} to namespace ${namespace}: ${own}add it to the cluster's spec.dataGrants`;

@@ -5,7 +5,7 @@ import type { ReconcileContext } from "../reconcile-context.js";
 import { ReconcilerState } from "../reconciler-state.js";
 import type { Requeue } from "../requeue.js";
 import { readClocks } from "../times.js";
-import { observeTeamUsers } from "../users/report.js";
+import { observeTeamUsers, pollClaims } from "../users/report.js";
 import { gatherObjects, liveCluster, type ClusterObjects } from "./cluster-objects.js";
 import { observe } from "./observe.js";
 import { detectDeletedPods, observeAdministrator, pollPd } from "./pd-connection.js";
@@ -26,6 +26,7 @@ export async function observeCluster(deps: PlatformDeps, before: ClusterObjects)
   const { caches, clock, settings } = deps;
   const reconcilerState = stateOf(deps, before);
   const templates = await checkTemplates(deps, before);
+  await pollClaims(deps, before, reconcilerState);
   const view = await pollPd(deps, before, reconcilerState);
   const object = liveCluster(caches, before.key);
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };

@@ -1,8 +1,8 @@
 /**
  * Decides which RheaUsers of one cluster have access, and with what grants. Pure, except for random suffixes.
  *
- * - A user that works keeps working until its object or its namespace's labels are known to be gone. After a refused
- *   edit it has its earlier access, cut to the present bound.
+ * - A user that works keeps working until its object or its namespace's labels are known to be gone. It never has more
+ *   than its spec asks for, so what an edit takes away ends even if what it adds is refused.
  * - Those that work are counted first against every limit, so no new object displaces one.
  * - A name has a random suffix, and is used once. Revoking a RheaUser, or creating it again, therefore needs no entry
  *   in PD's list of revocations, which is bounded and never shrinks.
@@ -12,20 +12,24 @@ import { QUOTAS_LEVEL, USER_LIMITS, User, userProblem } from "@rhea/proto";
 import {
   DEFAULT_MAX_USERS,
   boundProblem,
+  commonAccess,
   grantProblem,
   isPrefixReserved,
   pdUserOf,
+  prefixProblem,
   quantityBytes,
   revocationTimeMs,
   teamPrefix,
+  usedPrefixMessage,
   wantedAccess,
+  type Access,
   type RheaClusterSpec,
   type TeamsSpec,
 } from "../../../api/index.js";
 import { keyOf } from "../../../kube/index.js";
 import type { PdView } from "../../../plan/index.js";
 import type { Health } from "../status/kstatus.js";
-import type { RheaUserObject, TeamUser } from "./team-user.js";
+import type { Claim, RheaUserObject, TeamUser } from "./team-user.js";
 
 /** The rest of what PD takes is left for `spec.users`, at its largest. */
 const CAPACITY = { users: USER_LIMITS.users - 200, bytes: USER_LIMITS.bytes / 2 } as const;
@@ -42,12 +46,15 @@ export interface AdmissionInput {
   readonly isTeam: (namespace: string) => boolean | undefined;
   /** Whether `objects` has all of this namespace. */
   readonly isListed: (namespace: string) => boolean;
+  readonly claimOf: (namespace: string) => Claim;
+  /** A standby serves no reads, so its new users get their namespace's prefix only after its promotion. */
+  readonly isStandby: boolean;
   readonly view: Pick<PdView, "featureLevel" | "config"> | undefined;
   readonly wallMs: number;
   readonly rng: Rng;
 }
 
-/** With both `user` and `problem`, the user has its earlier access. */
+/** With both `user` and `problem`, the user has only a part of what its spec asks for. */
 export interface Verdict {
   readonly object: RheaUserObject;
   readonly user?: TeamUser | undefined;
@@ -74,21 +81,32 @@ export function admitUsers(input: AdmissionInput): Admission {
   const isUnlisted = ({ namespace, name }: TeamUser) => !input.isListed(namespace) && (!view || inPd.has(name));
   const roster = new Roster(cluster, teams);
   for (const user of input.previous)
-    if (input.isTeam(user.namespace) !== false && (uids.has(user.uid) || isUnlisted(user))) roster.keep(user);
+    if (input.isTeam(user.namespace) !== false && (uids.has(user.uid) || isUnlisted(user)))
+      roster.put(roster.withinBound(user));
+  const holders = holdersOf([...roster.users.values()]);
   const ageOf = ({ metadata }: RheaUserObject) => `${metadata?.creationTimestamp ?? ""} ${metadata?.uid ?? ""}`;
   const verdicts = objects
     .toSorted((a, b) => (ageOf(a) < ageOf(b) ? -1 : 1))
     .map((object): Verdict => {
-      const problem = admit(input, { teams, roster }, object);
+      const problem = admit(input, { teams, roster, holders }, object);
       return { object, user: roster.users.get(object.metadata?.uid ?? ""), ...(problem && { problem }) };
     });
   return { users: [...roster.users.values()], verdicts };
 }
 
+const isOwn = (namespace: string, { prefix }: Access["grants"][number]) => prefix.startsWith(teamPrefix(namespace));
+
+/** The namespaces in which a user has keys under the prefix of their name. */
+export function holdersOf(users: readonly TeamUser[]): ReadonlySet<string> {
+  return new Set(
+    users.flatMap(({ namespace, grants }) => (grants.some((one) => isOwn(namespace, one)) ? namespace : [])),
+  );
+}
+
 /** Puts the object's user into the roster, or says why not. */
 function admit(
-  { cluster, isTeam, view, wallMs, rng }: AdmissionInput,
-  { teams, roster }: { teams: TeamsSpec; roster: Roster },
+  { cluster, isTeam, claimOf, isStandby, view, wallMs, rng }: AdmissionInput,
+  { teams, roster, holders }: { teams: TeamsSpec; roster: Roster; holders: ReadonlySet<string> },
   object: RheaUserObject,
 ): Health | undefined {
   const { namespace = "", name } = keyOf(object);
@@ -109,25 +127,28 @@ function admit(
   if (isAllowed === undefined && before === undefined)
     return waiting("Preparing", `the operator has not seen namespace ${namespace} yet: it must be able to list them`);
   const access = wantedAccess(object.spec, namespace, teams);
-  const refusal = boundProblem(access, namespace, cluster, teams);
-  if (refusal !== undefined) return stalled(refusal.reason, refusal.message);
-  const user = {
-    name: before?.name ?? newName(),
-    uid,
-    namespace,
-    sinceMs: wallMs,
-    ...before,
-    ...access,
-    ...shareOf(namespace, teams),
-  };
-  const problem = roster.problemOf(user);
-  if (problem !== undefined) return problem;
+  if (before !== undefined) roster.narrow(before, access);
+  const claim: Claim = holders.has(namespace) ? { kind: "own" } : claimOf(namespace);
+  const used = { reason: "PrefixReserved", message: usedPrefixMessage(namespace) };
+  const refusal = boundProblem(access, namespace, cluster, teams) ?? (claim.kind === "used" ? used : undefined);
+  const identity = { name: before?.name ?? newName(), uid, namespace, sinceMs: before?.sinceMs ?? wallMs };
+  const grants = access.grants.filter((grant) => claim.kind === "own" || !isOwn(namespace, grant));
+  const user = { ...identity, ...access, grants, ...shareOf(namespace, teams) };
+  const problem = refusal === undefined ? roster.problemOf(user) : stalled(refusal.reason, refusal.message);
+  if (problem !== undefined) {
+    if (before === undefined || prefixProblem(cluster, namespace) !== undefined) return problem;
+    const allowed = roster.withinBound(user);
+    if (roster.problemOf(allowed) === undefined) roster.put(allowed);
+    return problem;
+  }
   if (before === undefined && view === undefined) return waiting("ClusterNotReady", "PD has not answered yet");
   if (before === undefined && (view?.featureLevel ?? 0) < QUOTAS_LEVEL)
     return waiting(
       "ClusterNotReady",
       `RheaUsers need feature level ${QUOTAS_LEVEL} (Rhea 0.5) on all the cluster's members`,
     );
+  if (claim.kind === "unknown" && !isStandby && (before === undefined || grants.length < access.grants.length))
+    return waiting("ClusterNotReady", `it is not known yet whether ${teamPrefix(namespace)} is in use: ${claim.why}`);
   roster.put(user);
   if (revokedMs <= wallMs) return undefined;
   return waiting("RevocationPending", "no certificate is revoked yet: spec.revokeCertificatesBefore is in the future");
@@ -158,20 +179,29 @@ class Roster {
     for (const user of users) for (const account of accountsOf(user)) this.#accounts.set(account, user);
   }
 
-  /** Adds a user of the last admission, without whatever the cluster no longer allows. */
-  keep(user: TeamUser): void {
+  /** The user without whatever the cluster does not allow. */
+  withinBound(user: TeamUser): TeamUser {
     const { maxQuota } = this.#teams;
-    const lost = isPrefixReserved(this.#cluster, user.namespace) ? teamPrefix(user.namespace) : undefined;
+    const isReserved = isPrefixReserved(this.#cluster, user.namespace);
     const isAllowed = (grant: TeamUser["grants"][number]): boolean =>
-      grantProblem(grant, user.namespace, this.#teams) === undefined &&
-      !(lost !== undefined && grant.prefix.startsWith(lost));
-    this.put({
+      grantProblem(grant, user.namespace, this.#teams) === undefined && !(isReserved && isOwn(user.namespace, grant));
+    return {
       ...user,
       grants: user.grants.filter(isAllowed),
       quota: quantityBytes(user.quota) > quantityBytes(maxQuota) ? maxQuota : user.quota,
-      serviceAccounts: user.serviceAccounts.filter(({ namespace, name }) => !this.#rival(user, `${namespace}/${name}`)),
+      serviceAccounts: user.serviceAccounts.filter(
+        ({ namespace, name }) => namespace === user.namespace && !this.#rival(user, `${namespace}/${name}`),
+      ),
       ...shareOf(user.namespace, this.#teams),
-    });
+    };
+  }
+
+  /** Takes from a user what it no longer asks for. */
+  narrow(user: TeamUser, wanted: Access): void {
+    const narrowed = { ...user, ...commonAccess(user, wanted) };
+    // Narrower prefixes are longer, and may not fit.
+    const earlier = narrowed.grants.filter(({ prefix }) => user.grants.some((grant) => grant.prefix === prefix));
+    this.put(this.problemOf(narrowed) === undefined ? narrowed : { ...narrowed, grants: earlier });
   }
 
   put(user: TeamUser): void {

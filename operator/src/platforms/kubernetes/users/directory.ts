@@ -4,6 +4,7 @@ import { clusterNamespaceOf, type TeamsSpec } from "../../../api/index.js";
 import type { InformerView, KubeObject, Secret } from "../../../kube/index.js";
 import type { Health } from "../status/kstatus.js";
 import { isSubset } from "../subset.js";
+import { PrefixClaims } from "./prefix-claims.js";
 import type { RheaUserObject, TeamUser } from "./team-user.js";
 
 /** What a cluster's reconcile has found for one generation of a RheaUser. */
@@ -38,6 +39,8 @@ export class TeamDirectory {
   readonly #namespaces: Pick<InformerView<KubeObject>, "store" | "hasSynced">;
   /** By the key of the cluster, and of the RheaUser. */
   readonly #reports = new Map<string, ReadonlyMap<string, UserReport>>();
+  /** By the key of the cluster. */
+  readonly #claims = new Map<string, { readonly uid: string; readonly claims: PrefixClaims }>();
 
   constructor(namespaces: Pick<InformerView<KubeObject>, "store" | "hasSynced">) {
     this.#namespaces = namespaces;
@@ -60,6 +63,19 @@ export class TeamDirectory {
     return [...this.watched.values()]
       .flatMap(({ users }) => [...users.store.values()])
       .filter((user) => clusterKeyOf(user) === clusterKey && user.metadata?.deletionTimestamp === undefined);
+  }
+
+  claimsOf(clusterKey: string, uid: string): PrefixClaims {
+    const known = this.#claims.get(clusterKey);
+    if (known?.uid === uid) return known.claims;
+    const claims = new PrefixClaims();
+    this.#claims.set(clusterKey, { uid, claims });
+    return claims;
+  }
+
+  forget(clusterKey: string): void {
+    this.publish(clusterKey, new Map());
+    this.#claims.delete(clusterKey);
   }
 
   reportOf(clusterKey: string, key: string): UserReport | undefined {

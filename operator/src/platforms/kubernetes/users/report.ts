@@ -1,7 +1,8 @@
 /** The RheaUsers' part of a cluster's reconcile. It makes no call to the API server. */
 import { RheaError } from "@rhea/common";
 import { RevocationList, type UserUsage } from "@rhea/proto";
-import { exactQuantity, pdUserOf } from "../../../api/index.js";
+import { claimRule, exactQuantity, pdUserOf } from "../../../api/index.js";
+import { gateOf } from "../../../backup/index.js";
 import { describeCertificate } from "../../../certificates/index.js";
 import { objectKey, type Secret } from "../../../kube/index.js";
 import { accessText, type PdView } from "../../../plan/index.js";
@@ -9,12 +10,14 @@ import { secretTexts, teamGatewaySecretName, userSecretName } from "../../../spe
 import type { PlatformDeps } from "../deps.js";
 import { retainableSecrets } from "../execute/retention.js";
 import type { ClusterObjects } from "../observe/cluster-objects.js";
-import { pdAdmin } from "../observe/pd-connection.js";
+import { pdAdmin, targetOf } from "../observe/pd-connection.js";
+import { isRheaReady } from "../observe/readiness.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { Health } from "../status/kstatus.js";
-import { admitUsers, type Verdict } from "./admit.js";
+import { admitUsers, holdersOf, type Verdict } from "./admit.js";
 import type { UserReport } from "./directory.js";
+import { PrefixClaims } from "./prefix-claims.js";
 import { recordedUsers, type TeamUser } from "./team-user.js";
 
 const USAGE_INTERVAL_MS = 15_000;
@@ -22,18 +25,46 @@ const USAGE_TIMEOUT_MS = 1_500;
 
 type Context = Pick<ReconcileContext, "deps" | "objects" | "observed" | "plan" | "reconcilerState" | "times">;
 
+const previousUsers = ({ caches }: PlatformDeps, objects: ClusterObjects, state: ReconcilerState) =>
+  state.admission?.users ?? recordedUsers(retainableSecrets(caches, objects));
+
+const gateOfCluster = ({ object }: ClusterObjects, state: ReconcilerState) =>
+  gateOf(object.spec, object.status?.conditions, state.view?.value);
+
+/** Asks a serving cluster whose the prefixes of its RheaUsers' namespaces are. */
+export async function pollClaims(deps: PlatformDeps, objects: ClusterObjects, state: ReconcilerState): Promise<void> {
+  const { teams, clock, connectPrefixes } = deps;
+  const { spec } = objects.object;
+  const isServing =
+    state.view?.value.isBootstrapped === true &&
+    state.pdError === undefined &&
+    ["open", "drill"].includes(gateOfCluster(objects, state)) &&
+    [...objects.pods.store.values()].some(isRheaReady);
+  if (teams === undefined || connectPrefixes === undefined || spec.teams === undefined || !isServing) return;
+  const holders = holdersOf(previousUsers(deps, objects, state));
+  const rules = [...new Set(teams.usersOf(objects.key).map((user) => user.metadata?.namespace ?? ""))]
+    .filter((namespace) => teams.isTeam(spec.teams, namespace) === true)
+    .map((namespace) => [namespace, holders.has(namespace) ? "always" : claimRule(spec, namespace)] as const);
+  const connect = () => connectPrefixes(targetOf(deps, objects, state));
+  await teams.claimsOf(objects.key, objects.identity.uid).refresh(new Map(rules), clock, connect);
+}
+
 /** Admits the cluster's RheaUsers, and remembers the result. */
 export function observeTeamUsers(
-  { teams, caches, clock, rng }: PlatformDeps,
+  deps: PlatformDeps,
   objects: ClusterObjects,
   state: ReconcilerState,
   view: PdView | undefined,
 ): readonly TeamUser[] {
+  const { teams, clock, rng } = deps;
   const cluster = objects.object.spec;
+  const claims = teams?.claimsOf(objects.key, objects.identity.uid) ?? new PrefixClaims();
   state.admission = admitUsers({
     cluster,
     objects: teams?.usersOf(objects.key) ?? [],
-    previous: state.admission?.users ?? recordedUsers(retainableSecrets(caches, objects)),
+    previous: previousUsers(deps, objects, state),
+    claimOf: (namespace) => claims.of(namespace),
+    isStandby: gateOfCluster(objects, state) === "standby",
     isTeam: (namespace) => teams?.isTeam(cluster.teams, namespace),
     isListed: (namespace) => teams?.isListed(namespace) === true,
     view,
@@ -102,7 +133,7 @@ function healthOf(context: Context, { user, problem }: Verdict, isInForce: boole
   if (problem?.state === "stalled" && user !== undefined)
     return {
       ...problem,
-      message: `${problem.message}; until then the user keeps its earlier access, as far as the cluster allows it`,
+      message: `${problem.message}; until then the user has only a part of what its spec asks for`,
     };
   if (problem !== undefined) return problem;
   if (!isInForce && context.plan.mode !== "Reconcile")
@@ -125,6 +156,6 @@ function healthOf(context: Context, { user, problem }: Verdict, isInForce: boole
 
 function describeExcess({ sharedBytes, sharedQuotaBytes, sharedPrefix, quotaBytes }: UserUsage): string {
   return sharedBytes > sharedQuotaBytes
-    ? `puts are refused, because the keys under ${sharedPrefix} exceed the namespace's ${exactQuantity(sharedQuotaBytes)}: delete keys`
-    : `puts are refused, because its keys exceed the quota of ${exactQuantity(quotaBytes)}: delete keys, or raise spec.quota`;
+    ? `puts and new locks are refused, because the keys under ${sharedPrefix} exceed the namespace's ${exactQuantity(sharedQuotaBytes)}: delete keys`
+    : `puts and new locks are refused, because its keys exceed the quota of ${exactQuantity(quotaBytes)}: delete keys, or raise spec.quota`;
 }

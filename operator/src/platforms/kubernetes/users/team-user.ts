@@ -18,6 +18,9 @@ export interface TeamUser extends Access, Required<Pick<DeclaredUser, "name" | "
   readonly sinceMs: number;
 }
 
+/** Whose the keys under the prefix of a namespace's name are. `used`: somebody else's. */
+export type Claim = { readonly kind: "own" | "used" } | { readonly kind: "unknown"; readonly why: string };
+
 const RECORD_ANNOTATION = "rheakv.io/team-user";
 
 export function recordOf(user: TeamUser | undefined): Readonly<Record<string, string>> {

@@ -73,8 +73,8 @@ describe("a RheaUser @slow", () => {
       ["billing/i", { serviceAccounts: [{ name: "web" }] }, /^Stalled ServiceAccountNotAllowed: .* user h.billing/],
       ["billing/ops", { grants: [{ prefix: "shared/rates/", access: "read" }] }, /^Ready/],
       ["stranger/a", {}, /^Stalled NamespaceNotAllowed: .* team=true/],
-      ["payroll/a", {}, /^Stalled PrefixReserved: .* the user ops in spec.users/],
-      ["staff/a", {}, /^Stalled PrefixReserved: .* the user hr/],
+      ["payroll/a", {}, /^Stalled PrefixReserved: .* a user in spec.users/],
+      ["staff/a", {}, /^Stalled PrefixReserved: .* a user in spec.users/],
       [
         "billing/j",
         { grants: [1, 2, 3].flatMap((n) => write(`billing/${String(n).repeat(800)}`).grants) },
@@ -101,14 +101,14 @@ describe("a RheaUser @slow", () => {
     assert.deepEqual(fixture.secret("billing/a-rhea"), {});
   });
 
-  it("keeps its access after a bad edit, also under another operator, but within a lowered bound", async () => {
+  it("keeps what a refused edit leaves it, also under another operator, but within a lowered bound", async () => {
     const fixture = await withApp({ ...write("billing/a/"), quota: "500Mi" });
     const before = fixture.pd.users;
-    fixture.apply(APP, write("biling/a/"));
+    fixture.apply(APP, { grants: [...write("billing/a/").grants, ...write("biling/b/").grants], quota: "500Mi" });
     await fixture.settle();
     fixture.restartOperator();
     await fixture.settle();
-    assert.match(fixture.health(APP), /^Stalled PrefixNotAllowed.*keeps its earlier access/);
+    assert.match(fixture.health(APP), /^Stalled PrefixNotAllowed.*only a part of/);
     assert.deepEqual(fixture.pd.users, before);
     fixture.editCluster({ spec: { teams: { maxQuota: "1Mi" } } });
     await fixture.settle();
@@ -117,6 +117,78 @@ describe("a RheaUser @slow", () => {
     fixture.editCluster({ spec: { teams: { reservedPrefixes: ["billing/"] } } });
     await fixture.settle();
     assert.deepEqual(fixture.pd.users[0]?.grants, []);
+  });
+
+  const read = (prefix: string) => ({ prefix, access: "read" as const });
+  const long = [1, 2, 3].map((n) => read(`billing/public/${String(n).repeat(800)}`));
+  const REFUSED: Record<string, { cluster?: object; spec?: Partial<RheaUserSpec>; grants?: unknown[] }> = {
+    QuotaNotAllowed: { cluster: { teams: { maxQuota: "500Mi" } } },
+    PrefixNotAllowed: { spec: { grants: [read("billing/public/"), read("shop/")] } },
+    PrefixReserved: { cluster: { users: [{ name: "ops", ...write("billing/") }] } },
+    ServiceAccountNotAllowed: { spec: { serviceAccounts: [{ name: "web" }, { namespace: "shop", name: "web" }] } },
+    InvalidUser: { spec: { grants: long }, grants: [] },
+  };
+  for (const [reason, { cluster = {}, spec, grants = [read("billing/public/")] }] of Object.entries(REFUSED))
+    it(`loses what an edit takes away, although the edit is refused as ${reason}`, async () => {
+      const fixture = await withApp({ quota: "1Gi", serviceAccounts: [{ name: "web" }, { name: "contractor" }] });
+      fixture.editCluster({ spec: cluster });
+      fixture.apply(APP, {
+        quota: "1Gi",
+        serviceAccounts: [{ name: "web" }],
+        grants: [read("billing/public/")],
+        ...spec,
+      });
+      await fixture.settle();
+      const name = fixture.status(APP)?.userName;
+      assert.match(fixture.health(APP), new RegExp(`^Stalled ${reason}`));
+      assert.deepEqual(fixture.pd.users.find((user) => user.name === name)?.grants, grants);
+      assert.deepEqual(fixture.gatewayUsers().find((user) => user.name === name)?.serviceAccounts, [
+        { namespace: "billing", name: "web" },
+      ]);
+    });
+
+  it("gets no prefix that has keys or a reader, until the owner grants it", async () => {
+    const fixture = await startTeams({ users: [{ name: "reports", grants: [read("prices/")] }] });
+    fixture.prefixes.used.add("rates");
+    for (const key of ["prices/app", "rates/app"]) fixture.apply(key);
+    await fixture.settle();
+    for (const key of ["prices/app", "rates/app"])
+      assert.match(fixture.health(key), /^Stalled PrefixReserved.*dataGrants/);
+    assert.deepEqual(namesIn(fixture), ["reports"]);
+    const dataGrants = ["prices", "rates"].map((namespace) => ({ namespace, prefix: `${namespace}/` }));
+    fixture.editCluster({ spec: { dataGrants } });
+    await fixture.settle();
+    assert.deepEqual(namesIn(fixture), ["reports", "app.prices", "app.rates"]);
+  });
+
+  it("gets its namespace's earlier keys, also those of a user from before the records, beside a later reader", async () => {
+    const fixture = await withApp();
+    fixture.prefixes.used.add("billing");
+    fixture.prefixes.recorded.clear();
+    fixture.editCluster({ spec: { users: [{ name: "reports", grants: [read("billing/")] }] } });
+    fixture.restartOperator();
+    await fixture.settle();
+    assert.match(fixture.health(APP), /^Ready/);
+    fixture.users.store.clear();
+    await fixture.settle();
+    fixture.restartOperator();
+    fixture.apply(APP);
+    await fixture.settle();
+    assert.match(fixture.health(APP), /^Ready/);
+  });
+
+  it("waits while the stores cannot tell whether its prefix is in use, unless its namespace has it", async () => {
+    const fixture = await withApp();
+    fixture.prefixes.isDown = true;
+    fixture.restartOperator();
+    for (const key of ["billing/second", "shop/app"]) fixture.apply(key);
+    await fixture.settle();
+    assert.match(fixture.health("shop/app"), /^Reconciling ClusterNotReady: .*UNAVAILABLE/);
+    assert.deepEqual(namesIn(fixture), ["app.billing", "second.billing"]);
+    fixture.prefixes.isDown = false;
+    await fixture.round(3_000);
+    await fixture.settle();
+    assert.match(fixture.health("shop/app"), /^Ready/);
   });
 
   it("is not displaced by an older object at the namespace's limit", async () => {

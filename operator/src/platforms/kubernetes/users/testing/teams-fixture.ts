@@ -13,6 +13,7 @@ import { reconcileCluster } from "../../reconcile.js";
 import type { Fixture } from "../../testing/platform-fixture.js";
 import { makeServing, pdResponses } from "../../testing/reconcile-fixture.js";
 import { TeamDirectory } from "../directory.js";
+import type { PrefixStore } from "../prefix-claims.js";
 import { reconcileUser } from "../reconcile.js";
 import { USERS, type RheaUserObject } from "../team-user.js";
 
@@ -22,6 +23,18 @@ export async function startTeams(spec: Partial<RheaClusterSpec> = {}): Promise<T
   const fixture = new TeamsFixture(await makeServing({ tls: {}, gateway: {}, teams: TEAMS, ...spec }));
   await fixture.settle();
   return fixture;
+}
+
+export function prefixStore(state: TeamsFixture["prefixes"]): PrefixStore {
+  const { used, recorded } = state;
+  return {
+    claim(namespace, rule) {
+      if (state.isDown) return Promise.reject(new RheaError("UNAVAILABLE", "no store responds"));
+      if (rule === "always" || (rule === "ifUnused" && !used.has(namespace))) recorded.add(namespace);
+      return Promise.resolve(recorded.has(namespace));
+    },
+    close: () => Promise.resolve(),
+  };
 }
 
 export class TeamsFixture {
@@ -34,6 +47,8 @@ export class TeamsFixture {
     bytes: 0,
     updates: 0,
   };
+  /** The namespaces under whose prefix the cluster has keys, and those that it has recorded as teams'. */
+  readonly prefixes = { used: new Set<string>(), recorded: new Set<string>(), isDown: false };
   /** All calls to the API server, and how long each takes. */
   calls = 0;
   callMs = 0;
@@ -137,6 +152,7 @@ export class TeamsFixture {
       settings: { defaultImage: "rhea:1" },
       metrics: undefined,
       connectPd: () => this.#admin(),
+      connectPrefixes: () => prefixStore(this.prefixes),
     };
   }
 

@@ -55,9 +55,11 @@ describe("a user's quota", function () {
   });
   after(() => cluster.close());
 
-  it("stops its puts alone, until it has deleted keys", async () => {
+  it("stops its puts and new locks alone, until it has deleted keys", async () => {
     const [ads, other] = [await addUser("ads"), await addUser("other")];
     await ads.put("ads/lease", "", { ttlMs: WAIT_MS });
+    const lock = ads.lock("ads/lock", { leaseMs: WAIT_MS });
+    await lock.lock();
     const count = await fill(ads, "ads");
     assert.ok(count > 20, `refused after ${count} puts`);
     await root.admin.addOperation({
@@ -76,13 +78,14 @@ describe("a user's quota", function () {
         ]),
       () => ads.atomic().put("ads/a", "").put("ads/z", "").commit(),
       () => ads.transaction((tx) => tx.put("ads/a", "")),
+      () => ads.lock("ads/new", { leaseMs: WAIT_MS }).tryLock(),
+      () => ads.lock("ads/new", { leaseMs: WAIT_MS }).lock(),
     ])
       await assert.rejects(write, OVER);
     assert.match(await metricsOf(cluster.address(PD, "status")), /^rhea_pd_user_quota_used_ratio\{user="ads"\} [1-9]/m);
     assert.equal((await ads.scan({ prefix: "ads/" })).length, count + 1);
     await ads.renew("ads/lease", { ttlMs: WAIT_MS });
-    const lock = ads.lock("ads/lock", { leaseMs: WAIT_MS });
-    await lock.lock();
+    assert.equal(await ads.lock("ads/lock", { leaseMs: WAIT_MS }).tryLock(), false);
     await lock.unlock();
     assert.ok((await ads.atomic().check("ads/z", undefined).delete("ads/data/0").delete("ads/y").commit()).ok);
     await other.put("other/a", "");

@@ -21,7 +21,7 @@ var (
 	ErrCompacted = errors.New("rhea: compacted")
 	// ErrLockHeld means that somebody else holds the lock.
 	ErrLockHeld = errors.New("rhea: the lock is held")
-	// ErrQuotaExceeded means that the user stores more than its quota. Reads, deletes, renewals and locks still work.
+	// ErrQuotaExceeded means that the user stores more than its quota. Reads, deletes, renewals and releases still work.
 	ErrQuotaExceeded = errors.New("rhea: quota exceeded")
 	// ErrLeaseLost means that a lock, or a key that was kept alive, can no longer be relied on.
 	ErrLeaseLost = errors.New("rhea: the lease is lost")

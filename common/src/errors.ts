@@ -59,7 +59,7 @@ export const ERROR_CODES = {
     grpc: 8,
     exit: 5,
     retryable: false,
-    when: "the user stores more than its quota; reads, deletes, renewals and locks still work",
+    when: "the user stores more than its quota; reads, deletes, renewals and releases of locks still work",
   },
   SESSION_EXPIRED: {
     grpc: 9,

@@ -211,6 +211,23 @@ describe("usage by prefix @slow", function () {
     await sim.end();
   });
 
+  it("counts locks and sequences among many keys, as a quota does", async () => {
+    const sim = await startSimulation(1);
+    const { admin, client, finish } = sim;
+    await finish(admin.setClusterConfig({ users: { list: [user("ada", "a/")] } }));
+    await sim.put("a/", 3_000, 2_000);
+    const names = Array.from({ length: 90 }, (_, n) => `a/${n}`);
+    await finish(Promise.all(names.map((name) => client.lock(name, { leaseMs: 3_600_000 }).tryLock())));
+    await finish(Promise.all(names.map((name) => client.getSequence(name, 1))));
+    const [{ keys, bytes } = assert.fail()] = (await finish(client.usage({ prefix: "a/" }))).entries;
+    assert.equal(keys, 3_180);
+    await sim.until("the quota's usage differs", async () => {
+      const [usage] = await finish(admin.userUsage());
+      return usage?.keys === keys && Math.abs(usage.bytes - bytes) < 1_000 ? "" : JSON.stringify({ usage, bytes });
+    });
+    await sim.end();
+  });
+
   it("estimates a prefix that is too large to count, and still counts its small neighbours", async () => {
     const sim = await startSimulation(1);
     await sim.put("big/", 2_200, 60_000);

@@ -24,7 +24,7 @@ export interface UsageOptions extends CallOptions {
   readonly exact?: boolean | undefined;
 }
 
-/** The keys that begin with a prefix, and their bytes with their values. */
+/** The keys, locks and sequences that begin with a prefix, and their bytes with their values. */
 export interface UsageEntry {
   readonly prefix: Buffer;
   readonly keys: number;

@@ -175,7 +175,11 @@ for (const kind of ["leveldb", "memory"] as const) {
         [{ kind: ReadKind.READ_WATCH_LOCK, key: b("lock") }, 1, 4 + 29 + LOCK_LIMITS.acquirerBytes],
         [{ kind: ReadKind.READ_SCAN_LOCKS }, 1, 4 + 29 + LOCK_LIMITS.acquirerBytes],
         [{ ...watch, changes: { from } }, 3, 30],
-        [{ kind: ReadKind.READ_USAGE, usage: { delimiter: b("/"), depth: 1 } }, 3, 30],
+        [
+          { kind: ReadKind.READ_USAGE, usage: { delimiter: b("/"), depth: 1 } },
+          5,
+          30 + 11 + 33 + LOCK_LIMITS.acquirerBytes,
+        ],
         // Like a backup, a standby's comparison is no load that PD should balance.
         [{ kind: ReadKind.READ_ROWS, rowKind: "d" }, 0, 0],
         [{ kind: ReadKind.READ_FENCE }, 0, 0],

@@ -155,20 +155,21 @@ const OTHER_NAMESPACES: Partial<Record<ReadKind, { namespace: string; valueOf(ro
   },
 };
 
-/** One page of [start, end) within the region, of one moment. */
+/** One page of [start, end) within the region, of one moment. `namespace`: by default, that of the read's kind. */
 export async function scan(
   region: RegionView,
   read: Read,
   sink: ReplySink,
   expiryFilter: ExpiryFilter,
   state?: KvSnapshot,
+  namespace = OTHER_NAMESPACES[read.kind]?.namespace ?? DATA,
 ): Promise<ReadResultInit> {
   checkRange(read.key, read.endKey);
   const { limits, env } = region.context;
   const startMs = env.clock.monotonicMs();
   const other = OTHER_NAMESPACES[read.kind];
   const page = await scanPage(region, {
-    namespace: other?.namespace ?? DATA,
+    namespace,
     start: toLatin1(read.key),
     end: toLatin1(read.endKey),
     isReverse: read.kind === ReadKind.READ_REVERSE_SCAN,

@@ -7,13 +7,13 @@ const key = Buffer.from("k");
 const isLimited = (init: CommandInit) => isLimitedByQuota(Command.decode(toBytes(Command, init)));
 
 describe("quotas", () => {
-  it("limit exactly the commands that can store a value or a sequence", () => {
+  it("limit exactly the commands that can store a value, a sequence or a lock", () => {
     const writing = { key, value: key, entries: [{ key, value: key, ops: TxnOp.TXN_PUT }] };
     const kinds = Object.entries(CommandKind).filter(([name]) => /^CMD_/.test(name) && name !== "CMD_NONE");
     const clients = kinds.filter(([name]) => !/MIRROR|RAISE/.test(name));
     assert.deepEqual(
       clients.flatMap(([name, kind]) => (isLimited({ kind, ...writing }) ? name.slice(4) : [])).sort(),
-      "COMPARE_AND_PUT COMPARE_AND_PUT_ALL COMPARE_AND_WRITE_ALL EXECUTE GET_AND_PUT GET_SEQUENCE MERGE PUT PUT_EACH PUT_IF_ABSENT PUT_LIST TRANSACTION".split(
+      "COMPARE_AND_PUT COMPARE_AND_PUT_ALL COMPARE_AND_WRITE_ALL EXECUTE GET_AND_PUT GET_SEQUENCE LOCK MERGE PUT PUT_EACH PUT_IF_ABSENT PUT_LIST TRANSACTION".split(
         " ",
       ),
     );

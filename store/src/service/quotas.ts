@@ -1,16 +1,18 @@
 /** Which commands a user that is over its quota cannot send, and the error that they get. Pure. */
 import { RheaError, bytesText } from "@rhea/common";
 import { CommandKind, isOverQuota, type Command, type User, type UserUsage } from "@rhea/proto";
-import { LOCK_RULES } from "../region/commands/locks.js";
 import { needsSpace } from "../region/commands/table.js";
 
-/** Whether the command may store a value or a sequence. Deletes, renewals and locks do not. */
+/** Whether the command may store a value, a sequence or a lock. Deletes and renewals do not. */
 export function isLimitedByQuota(command: Command): boolean {
   const { kind, value, entries } = command;
   if (kind === CommandKind.CMD_COMPARE_AND_PUT) return value !== null;
   if (kind === CommandKind.CMD_COMPARE_AND_WRITE_ALL) return entries.some(({ remove }) => !remove);
   return (
-    needsSpace(command) && kind !== CommandKind.CMD_RENEW && kind !== CommandKind.CMD_INVOKE && !(kind in LOCK_RULES)
+    needsSpace(command) &&
+    kind !== CommandKind.CMD_RENEW &&
+    kind !== CommandKind.CMD_INVOKE &&
+    kind !== CommandKind.CMD_KEEP_LEASE
   );
 }
 
@@ -22,5 +24,5 @@ export function quotaError(user: User, usage: UserUsage): RheaError | undefined 
     !sharedQuota || isOverQuota(user, { bytes: usage.bytes, sharedBytes: 0 })
       ? `user ${name} stores ${bytesText(usage.bytes)}, and its quota is ${bytesText(quotaBytes ?? 0)}`
       : `the keys under ${JSON.stringify(sharedQuota.prefix)} take ${bytesText(usage.sharedBytes)}, and the quota that user ${name} shares for them is ${bytesText(sharedQuota.bytes)}`;
-  return new RheaError("QUOTA_EXCEEDED", `${state}: delete keys, or ask for a higher quota`);
+  return new RheaError("QUOTA_EXCEEDED", `${state}: delete keys or release locks, or ask for a higher quota`);
 }

@@ -47,7 +47,7 @@ class LeaseLostError(RheaError):
 
 
 class QuotaExceededError(RheaError):
-    """The user stores more than its quota. Reads, deletes, renewals and locks still work."""
+    """The user stores more than its quota. Reads, deletes, renewals and releases still work."""
 
 
 ERRORS: dict[str, type[RheaError]] = {

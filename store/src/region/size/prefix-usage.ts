@@ -14,8 +14,8 @@ import {
   type KeySample,
 } from "../../overlay/key-sample.js";
 
-/** Intents and transaction records last only for a moment. */
-const NAMESPACES: readonly string[] = [DATA, LOCKS, SEQUENCES];
+/** The rows that count as usage. Intents and transaction records last only for a moment. */
+export const NAMESPACES: readonly string[] = [DATA, LOCKS, SEQUENCES];
 /** Three standard errors must stay within the larger of these. */
 const TOLERANCE = { bytes: 1 << 20, ratio: 0.1 } as const;
 

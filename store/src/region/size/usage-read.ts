@@ -1,15 +1,25 @@
-/** Serves `READ_USAGE`: a page of a range as runs of keys in the same group, counted or estimated from the sample. */
+/**
+ * Serves `READ_USAGE`: a page of a range as runs of keys in the same group, counted or estimated from the sample. Locks
+ * and sequences are keys here, as they are for quotas.
+ */
 import { EMPTY_BYTES, RheaError, fromLatin1, intersection, toLatin1 } from "@rhea/common";
 import { groupsOf, type Extent, type Read, type ReadResultInit, type UsageQuery, type UsageRunInit } from "@rhea/proto";
-import { DATA, namespaceRange } from "../../format/keys.js";
+import { namespaceRange } from "../../format/keys.js";
 import { userExtent } from "../../overlay/key-sample.js";
 import { checkRange } from "../commands/checks.js";
 import type { ExpiryFilter } from "../expiry/expiry-filter.js";
 import { scan } from "../read-rows.js";
 import type { ReplySink } from "../reply-sink.js";
 import type { RegionView } from "../view.js";
+import { NAMESPACES } from "./prefix-usage.js";
 
 type Row = Extent & { readonly key: string };
+
+/** The rows of one namespace. `lastKey`: where they end, if the range has more. */
+interface Page {
+  readonly rows: readonly Row[];
+  readonly lastKey?: string | undefined;
+}
 
 export async function readUsage(
   region: RegionView,
@@ -19,27 +29,38 @@ export async function readUsage(
 ): Promise<ReadResultInit> {
   const query = read.usage;
   if (query === null || query.delimiter.length === 0) throw new RheaError("INVALID_ARGUMENT", "usage: no delimiter");
-  if (query.sampled) return estimate(region, read, query);
-  const { entries = [], more = false, lastKey } = await scan(region, read, sink, expiryFilter);
-  const rows = entries.map(({ key = EMPTY_BYTES, value = EMPTY_BYTES }) => ({
-    key: toLatin1(key),
-    keys: 1,
-    bytes: key.length + value.length,
-  }));
-  return { runs: runsOf(rows, query), more, lastKey };
+  const count = async (namespace: string): Promise<Page> => {
+    const { entries = [], more, lastKey } = await scan(region, read, sink, expiryFilter, undefined, namespace);
+    const rows = entries.map(({ key = EMPTY_BYTES, value = EMPTY_BYTES }) => ({
+      key: toLatin1(key),
+      keys: 1,
+      bytes: key.length + value.length,
+    }));
+    return { rows, lastKey: more === true ? (lastKey ? toLatin1(lastKey) : rows.at(-1)?.key) : undefined };
+  };
+  const pages = query.sampled
+    ? NAMESPACES.map((namespace) => estimate(region, read, namespace))
+    : await Promise.all(NAMESPACES.map(count));
+  // The next page begins at one key for all namespaces.
+  const [lastKey] = pages.flatMap((page) => page.lastKey ?? []).sort();
+  const rows = pages
+    .flatMap((page) => page.rows)
+    .filter(({ key }) => lastKey === undefined || key <= lastKey)
+    .sort((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)));
+  return { runs: runsOf(rows, query), ...(lastKey !== undefined && { more: true, lastKey: fromLatin1(lastKey) }) };
 }
 
-function estimate({ context, descriptor }: RegionView, read: Read, query: UsageQuery): ReadResultInit {
+function estimate({ context, descriptor }: RegionView, read: Read, namespace: string): Page {
   checkRange(read.key, read.endKey);
   const { start, end } = intersection({ start: toLatin1(read.key), end: toLatin1(read.endKey) }, descriptor);
   const rows: Row[] = [];
   let keyBytes = 0;
-  for (const sampled of context.sample.keysIn([namespaceRange(DATA, start, end)])) {
-    if (keyBytes >= context.limits.scanBytes) return { runs: runsOf(rows, query), more: true };
-    rows.push({ key: sampled.key.slice(DATA.length), ...userExtent(sampled) });
+  for (const sampled of context.sample.keysIn([namespaceRange(namespace, start, end)])) {
+    if (keyBytes >= context.limits.scanBytes) return { rows, lastKey: rows.at(-1)?.key };
+    rows.push({ key: sampled.key.slice(namespace.length), ...userExtent(sampled) });
     keyBytes += sampled.key.length;
   }
-  return { runs: runsOf(rows, query) };
+  return { rows };
 }
 
 function runsOf(rows: readonly Row[], query: UsageQuery): UsageRunInit[] {

@@ -4719,7 +4719,8 @@ spec:
             type: object
           spec:
             description: RheaUserSpec asks for access within the cluster's spec.teams.
-              If an edit asks for more, the earlier settings stay in force.
+              What an edit asks for beyond that is refused, and what it takes away
+              always ends.
             properties:
               clusterName:
                 description: Name of the RheaCluster. Immutable.
@@ -5244,4 +5245,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: e9fc8eda78b64013170b6a5797c2f670252ab18eac48d9d7f8de5b5326af0561
+# checksum: 610744ab3f2a5358afddd8f10644339342d4817bf45c31c307234fa983602d24

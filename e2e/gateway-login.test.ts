@@ -268,6 +268,8 @@ describe("a gateway under TLS", function () {
     await untilGets({ ...ada, ca: renewed.ca, servername: "kv.example.com" }, /^200 ada/);
     const [, status = ""] = await gateway.says(/status (\S+)\n/, 60_000);
     assert.equal(await exportedExpiry(status, at("extra.crt")), expiryIn(at("extra.crt")));
+    assert.ok((await exportedExpiry(status, "user-*.crt")) > 0);
+    assert.equal(await exportedExpiry(status, "user-ada"), NaN, "a user is named");
     assert.equal(await get(ada), "200 ada");
   });
 

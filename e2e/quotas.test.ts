@@ -1,14 +1,16 @@
 /** Users' quotas and usage on real processes with TLS, managed with rheactl. */
 import assert from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { RheaError, type TlsFiles } from "@rhea/common";
+import { RheaError, silentLogger, type TlsFiles } from "@rhea/common";
+import { TenantMetrics } from "@rhea/operator/kubernetes";
 import { metricsOf } from "./harness/probes.js";
 import { PROGRAMS, rheactlOutput, run, until } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const WAIT_MS = 60_000;
+const TOKEN = "prometheus";
 const MIB = 2 ** 20;
 const VALUE = Buffer.alloc(50_000);
 const OVER = { code: "QUOTA_EXCEEDED", message: /user \w+ stores [\d.]+ MiB, and its quota is 2(\.0)? MiB/ };
@@ -50,6 +52,9 @@ describe("a user's quota", function () {
   }
 
   before(async () => {
+    const tokenFile = cluster.dataDir("token");
+    writeFileSync(tokenFile, `${TOKEN}\n`);
+    for (const member of [PD, ...STORES]) cluster.flags[member] = ["--metrics-token-file", tokenFile];
     root = await cluster.open();
     rootFiles = await cluster.certificate("admin", "root");
   });
@@ -82,7 +87,8 @@ describe("a user's quota", function () {
       () => ads.lock("ads/new", { leaseMs: WAIT_MS }).lock(),
     ])
       await assert.rejects(write, OVER);
-    assert.match(await metricsOf(cluster.address(PD, "status")), /^rhea_pd_user_quota_used_ratio\{user="ads"\} [1-9]/m);
+    const metrics = await metricsOf(cluster.address(PD, "status"), TOKEN);
+    assert.match(metrics, /^rhea_pd_user_quota_used_ratio\{user="ads"\} [1-9]/m);
     assert.equal((await ads.scan({ prefix: "ads/" })).length, count + 1);
     await ads.renew("ads/lease", { ttlMs: WAIT_MS });
     assert.equal(await ads.lock("ads/lock", { leaseMs: WAIT_MS }).tryLock(), false);
@@ -97,6 +103,33 @@ describe("a user's quota", function () {
 
     await ads.deleteRange({ prefix: "ads/data/" });
     await until("puts work again", () => isAccepted(ads.put("ads/a", "")), WAIT_MS);
+  });
+
+  it("is shown, like every tenant's name and load, only for the token or an administrator's certificate", async () => {
+    const payroll = await addUser("payroll");
+    const keyspace = await root.admin.keyspaces.create("orders");
+    const [store = ""] = STORES;
+    const pageOf = (member: string, token?: string) => metricsOf(cluster.address(member, "status"), token);
+    const both = /tenant="payroll"[^]*tenant="orders"/;
+    await until("the store names both tenants", async () => both.test(await pageOf(store, TOKEN)), WAIT_MS);
+    for (const member of [PD, store]) {
+      const page = await pageOf(member);
+      assert.match(page, /^rhea_\w+_feature_level \d/m);
+      assert.doesNotMatch(page, /payroll|orders/);
+      assert.equal(await pageOf(member, "other"), "the bearer token is wrong\n");
+    }
+    await assert.rejects(payroll.admin.tenantLoads(cluster.address(store)), { code: "PERMISSION_DENIED" });
+
+    const operator = new TenantMetrics();
+    operator.track({ namespace: "rhea", name: "demo" }, () => ({ ...root.admin, close: () => undefined }));
+    const page = await operator.scrape(silentLogger);
+    const labels = 'namespace="rhea",rheakv_io_cluster="demo"';
+    for (const series of [
+      `rhea_pd_user_quota_bytes{${labels},user="payroll"} ${2 * MIB}`,
+      `rhea_store_tenant_weight{${labels},pod="${store}",kind="keyspace",tenant="orders"} 1`,
+    ])
+      assert.ok(page.includes(`\n${series}\n`), page);
+    await root.admin.keyspaces.delete(keyspace);
   });
 
   it("holds without PD and after a restart of everything, and ends when it is raised", async () => {

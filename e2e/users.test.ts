@@ -4,7 +4,6 @@ import type { RheaClient } from "@rhea/client";
 import { callOnce } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
-import { metricsOf } from "./harness/probes.js";
 import { killAll, until } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
@@ -94,8 +93,8 @@ describe("users of a cluster", function () {
     await cluster.start(STORES);
     assert.equal((await eve.get("own/1"))?.toString(), "kept");
     await assert.rejects(eve.get("secret/1"), DENIED);
-    const metrics = await metricsOf(cluster.address(STORES[0] ?? "", "status"));
-    assert.match(metrics, /^rhea_store_tenant_weight\{kind="user",tenant="eve"\} 2$/m);
+    const loads = await root.admin.tenantLoads(cluster.address(STORES[0] ?? ""));
+    assert.equal(loads.find(({ name }) => name === "eve")?.weight, 2);
     await cluster.start([PD]);
     assert.equal((await root.admin.clusterInfo()).config?.users?.list[0]?.name, "eve");
   });

@@ -148,6 +148,9 @@ metrics:
     annotations: {}
     ipFamilyPolicy: ""
     ipFamilies: []
+  # A Secret whose key "token" has the bearer token with which the operator serves the series that name tenants.
+  # If it is empty, the ServiceMonitor comes with its own.
+  tokenSecret: ""
   # The options below require the monitoring.coreos.com CRDs.
   serviceMonitor:
     enabled: false

@@ -110,6 +110,7 @@ export { peerRoleName, stepKindName, storeStateName } from "./admin/names.js";
 export type {
   SharedQuota,
   SharedQuotaInit,
+  TenantLoad,
   UserUsage,
   ClusterConfig,
   ClusterConfigInit,

@@ -53,6 +53,11 @@ export const MEMBER_CONFIG = {
     type: "boolean",
     doc: "serve /debug/ on the status port, to localhost only; default: only without TLS",
   },
+  metricsTokenFile: {
+    type: "string",
+    isPath: true,
+    doc: "file with the bearer token that /metrics requires for the series that name tenants; without it, they are served only without TLS",
+  },
   clusterKeyFile: {
     type: "string",
     isPath: true,

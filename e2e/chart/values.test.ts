@@ -64,6 +64,22 @@ describe("the chart (needs helm)", function () {
     });
   });
 
+  it("gives the operator and its ServiceMonitor one token, and the clusters' PodMonitor none", () => {
+    for (const [tokenSecret, made] of [
+      ["", 1],
+      ["own", 0],
+    ] as const) {
+      const objects = render({ metrics: { ...ALL_OBJECTS.metrics, tokenSecret } });
+      const secrets = ofKind(objects, "Secret").map(({ metadata }) => metadata.name);
+      const name = secrets[0] ?? tokenSecret;
+      assert.equal(secrets.length, made);
+      assert.ok(JSON.stringify(ofKind(objects, "ServiceMonitor")).includes(JSON.stringify({ name, key: "token" })));
+      assert.match(JSON.stringify(podOf(objects)), new RegExp(`--metrics-token-file=.*"secretName":"${name}"`));
+      assert.doesNotMatch(JSON.stringify(ofKind(objects, "PodMonitor")), /authorization/);
+    }
+    assert.doesNotMatch(JSON.stringify(podOf(render({}))), /metrics-token/);
+  });
+
   it("passes the cluster domain only if it is set", () => {
     assert.doesNotMatch(podOf(render({})).containers[0].args.join(), /cluster-domain/);
     assert.ok(podOf(render({ clusterDomain: "corp.test" })).containers[0].args.includes("--cluster-domain=corp.test"));

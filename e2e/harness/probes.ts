@@ -7,7 +7,10 @@ export async function pageOf(address: string, path: string): Promise<string> {
   return (await fetch(`http://${address}${path}`)).text();
 }
 
-export const metricsOf = (address: string): Promise<string> => pageOf(address, "/metrics");
+export async function metricsOf(address: string, token?: string): Promise<string> {
+  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+  return (await fetch(`http://${address}/metrics`, { headers })).text();
+}
 
 /** Sends a request, and resolves with the response before its body is read. */
 export function responseTo(request: ClientRequest, body?: string): Promise<IncomingMessage> {

@@ -1778,6 +1778,39 @@ export interface ReclaimResponseInit {
   readonly isReclaiming?: boolean | undefined;
 }
 export declare const ReclaimResponse: MessageCodec<ReclaimResponse, ReclaimResponseInit>;
+export interface TenantLoadsRequest {
+  clusterId: number;
+}
+export interface TenantLoadsRequestInit {
+  readonly clusterId?: number | undefined;
+}
+export declare const TenantLoadsRequest: MessageCodec<TenantLoadsRequest, TenantLoadsRequestInit>;
+export interface TenantLoadsResponse {
+  tenants: TenantLoad[];
+}
+export interface TenantLoadsResponseInit {
+  readonly tenants?: readonly TenantLoadInit[] | undefined;
+}
+export declare const TenantLoadsResponse: MessageCodec<TenantLoadsResponse, TenantLoadsResponseInit>;
+export interface TenantLoad {
+  kind: string;
+  name: string;
+  weight: number;
+  busyMs: number;
+  queueDelayMs: number;
+  rejected: number;
+  memoryBytes: number;
+}
+export interface TenantLoadInit {
+  readonly kind?: string | undefined;
+  readonly name?: string | undefined;
+  readonly weight?: number | undefined;
+  readonly busyMs?: number | undefined;
+  readonly queueDelayMs?: number | undefined;
+  readonly rejected?: number | undefined;
+  readonly memoryBytes?: number | undefined;
+}
+export declare const TenantLoad: MessageCodec<TenantLoad, TenantLoadInit>;
 export interface KeptRequest {
   id: number;
   drop: boolean;

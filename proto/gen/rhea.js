@@ -3179,6 +3179,75 @@ function writeReclaimResponse({ usedBytes: $usedBytes, liveBytes: $liveBytes, is
 }
 export const ReclaimResponse = { encode: writeReclaimResponse, decode: (bytes) => readReclaimResponse(readerOf(bytes)) };
 
+function readTenantLoadsRequest(r) {
+  let $clusterId = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId };
+}
+function writeTenantLoadsRequest({ clusterId: $clusterId }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  return w;
+}
+export const TenantLoadsRequest = { encode: writeTenantLoadsRequest, decode: (bytes) => readTenantLoadsRequest(readerOf(bytes)) };
+
+function readTenantLoadsResponse(r) {
+  let $tenants = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $tenants.push(readTenantLoad(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { tenants: $tenants };
+}
+function writeTenantLoadsResponse({ tenants: $tenants }, w = new Writer()) {
+  if ($tenants != null) for (let i = 0; i < $tenants.length; i++) writeTenantLoad($tenants[i], w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const TenantLoadsResponse = { encode: writeTenantLoadsResponse, decode: (bytes) => readTenantLoadsResponse(readerOf(bytes)) };
+
+function readTenantLoad(r) {
+  let $kind = "";
+  let $name = "";
+  let $weight = 0;
+  let $busyMs = 0;
+  let $queueDelayMs = 0;
+  let $rejected = 0;
+  let $memoryBytes = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $kind = r.stringVerify(); break;
+      case 18: $name = r.stringVerify(); break;
+      case 24: $weight = r.uint32(); break;
+      case 33: $busyMs = r.double(); break;
+      case 41: $queueDelayMs = r.double(); break;
+      case 48: $rejected = r.uint64(); break;
+      case 57: $memoryBytes = r.double(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { kind: $kind, name: $name, weight: $weight, busyMs: $busyMs, queueDelayMs: $queueDelayMs, rejected: $rejected, memoryBytes: $memoryBytes };
+}
+function writeTenantLoad({ kind: $kind, name: $name, weight: $weight, busyMs: $busyMs, queueDelayMs: $queueDelayMs, rejected: $rejected, memoryBytes: $memoryBytes }, w = new Writer()) {
+  if ($kind != null && $kind !== "") w.uint32(10).string($kind);
+  if ($name != null && $name !== "") w.uint32(18).string($name);
+  if ($weight != null && $weight !== 0) w.uint32(24).uint32($weight);
+  if ($busyMs != null && !Object.is($busyMs, 0)) w.uint32(33).double($busyMs);
+  if ($queueDelayMs != null && !Object.is($queueDelayMs, 0)) w.uint32(41).double($queueDelayMs);
+  if ($rejected != null && $rejected !== 0) w.uint32(48).uint64($rejected);
+  if ($memoryBytes != null && !Object.is($memoryBytes, 0)) w.uint32(57).double($memoryBytes);
+  return w;
+}
+export const TenantLoad = { encode: writeTenantLoad, decode: (bytes) => readTenantLoad(readerOf(bytes)) };
+
 function readKeptRequest(r) {
   let $id = 0;
   let $drop = false;

@@ -40,6 +40,7 @@ export {
   userProblem,
   usersProblem,
 } from "./users.js";
+export { TENANT_METRICS, USER_METRICS, type TenantMetric } from "./tenant-metrics.js";
 export {
   ALL_KEYSPACES,
   DEFAULT_KEYSPACE,

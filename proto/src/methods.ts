@@ -88,6 +88,7 @@ export const KvMethods = {
   Routes: method("/rhea.Kv/Routes", "unary", pb.StoreRoutesRequest, pb.StoreRoutesResponse, [...USERS, ...STORES]),
   Revocation: method("/rhea.Kv/Revocation", "unary", pb.RevocationRequest, pb.RevocationResponse, USERS),
   Reclaim: method("/rhea.Kv/Reclaim", "unary", pb.ReclaimRequest, pb.ReclaimResponse, ADMINS),
+  TenantLoads: method("/rhea.Kv/TenantLoads", "unary", pb.TenantLoadsRequest, pb.TenantLoadsResponse, ADMINS),
   Kept: method("/rhea.Kv/Kept", "unary", pb.KeptRequest, pb.KeptResponse, ADMINS),
   KeptRows: method("/rhea.Kv/KeptRows", "stream", pb.KeptRowsRequest, pb.KeptRows, ADMINS),
 };

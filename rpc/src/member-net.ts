@@ -13,7 +13,9 @@ import {
   type AuditLog,
 } from "@rhea/common";
 import { ClusterKey } from "./auth/cluster-key.js";
+import { requireTokenFile } from "./auth/token-file.js";
 import { grpcNet } from "./grpc/grpc-net.js";
+import type { StatusAccess } from "./status-server.js";
 
 type EtcdConfig = { readonly "etcd.address"?: string | undefined };
 
@@ -30,7 +32,7 @@ export function memberNet(
   readonly net: Net;
   readonly pdNet: Net;
   readonly refusals: ReadonlyMap<string, number>;
-  readonly hasDebugPages: boolean;
+  readonly statusAccess: StatusAccess;
 } {
   const tls = tlsFiles({
     caFile: config["tls.caFile"],
@@ -52,8 +54,10 @@ export function memberNet(
   const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
   const net = grpcNet({ tls, key, logger, onRefused, audit });
   const pdNet = isPlain || pdCaFile === undefined ? net : grpcNet({ tls: { ...tls, caFile: pdCaFile }, logger });
-  // Debug pages are on by default without TLS, where every local user is an administrator anyway.
-  return { net, pdNet, refusals, hasDebugPages: config.debugPages ?? isPlain };
+  // Without TLS, whoever reaches a port is an administrator anyway.
+  const { debugPages: hasDebugPages = isPlain, metricsTokenFile } = config;
+  if (metricsTokenFile !== undefined) requireTokenFile(metricsTokenFile);
+  return { net, pdNet, refusals, statusAccess: { hasDebugPages, metricsTokenFile, namesTenants: isPlain } };
 }
 
 function requireLoopbackAndKey(config: PortsConfig & EtcdConfig): void {

@@ -21,6 +21,15 @@
 {{- end -}}
 {{- end -}}
 
+{{/* The Secret with the token for the metrics that name tenants, if there is one. */}}
+{{- define "rhea.metricsTokenSecret" -}}
+{{- if .Values.metrics.tokenSecret -}}
+{{- .Values.metrics.tokenSecret -}}
+{{- else if .Values.metrics.serviceMonitor.enabled -}}
+{{- include "rhea.fullname" . -}}-metrics
+{{- end -}}
+{{- end -}}
+
 {{/* Name for cluster-scoped objects. Keeps same-named releases in different namespaces apart. */}}
 {{- define "rhea.clusterWideName" -}}
 {{- printf "%s-%s" (include "rhea.namespace" .) (include "rhea.fullname" .) -}}

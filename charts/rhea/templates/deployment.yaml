@@ -36,6 +36,9 @@ spec:
             {{- end }}
             - --leader-election-namespace=$(POD_NAMESPACE)
             - --health-address=0.0.0.0:8081
+            {{- if include "rhea.metricsTokenSecret" . }}
+            - --metrics-token-file=/var/run/rhea-metrics/token
+            {{- end }}
             - --log-level={{ .Values.logLevel }}
             - --workers={{ .Values.workers }}
             {{- with .Values.clusterDomain | default (.Values.global).clusterDomain }}
@@ -88,6 +91,11 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            {{- if include "rhea.metricsTokenSecret" . }}
+            - name: metrics-token
+              mountPath: /var/run/rhea-metrics
+              readOnly: true
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -100,6 +108,12 @@ spec:
           emptyDir:
             medium: Memory
             sizeLimit: 32Mi
+        {{- with include "rhea.metricsTokenSecret" . }}
+        - name: metrics-token
+          secret:
+            secretName: {{ quote . }}
+            items: [{ key: token, path: token }]
+        {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

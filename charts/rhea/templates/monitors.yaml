@@ -3,6 +3,26 @@
 {{- if not .Values.metrics.service.enabled }}
 {{- fail "metrics.serviceMonitor.enabled needs metrics.service.enabled" }}
 {{- end }}
+{{- if not .Values.metrics.tokenSecret }}
+---
+# It has no permissions. Kubernetes generates its token, so that the chart renders the same each time.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "rhea.metricsTokenSecret" . }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $ dict) | nindent 2 }}
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "rhea.metricsTokenSecret" . }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- $account := dict "kubernetes.io/service-account.name" (include "rhea.metricsTokenSecret" .) }}
+  {{- include "rhea.metadata" (list $ (dict "annotations" $account)) | nindent 2 }}
+type: kubernetes.io/service-account-token
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -19,7 +39,9 @@ spec:
       path: /metrics
       interval: {{ .Values.metrics.serviceMonitor.interval }}
       {{- include "rhea.optionalFields" (list (pick .Values.metrics.serviceMonitor "scrapeTimeout" "relabelings" "metricRelabelings") 6) }}
-      honorLabels: true # namespace and name refer to the cluster
+      authorization:
+        credentials: { name: {{ include "rhea.metricsTokenSecret" . | quote }}, key: token }
+      honorLabels: true # namespace, name and pod refer to the cluster
 {{- end }}
 {{- if .Values.metrics.podMonitor.enabled }}
 ---

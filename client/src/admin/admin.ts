@@ -21,6 +21,7 @@ import {
   type StoreResponse,
   type StoreResponseInit,
   type PdMember,
+  type TenantLoad,
 } from "@rhea/proto";
 import { ADMIN_CALLS, RETAINED_DATA_CALLS, KEYSPACE_CALLS } from "../arguments/admin-calls.js";
 import { withChecks } from "../arguments/signature.js";
@@ -218,6 +219,8 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin, UserAdmi
    * themselves wherever it gains much. Rejects with OPERATION_REFUSED for the memory engine.
    */
   reclaim(address: string, options?: CallOptions): Promise<StoreSpace>;
+  /** What each declared user, and each keyspace with a replica there, uses of the store at `host:port`. */
+  tenantLoads(address: string, options?: CallOptions): Promise<TenantLoad[]>;
   /** The data of removed replicas that the store at `host:port` still retains. Works without PD. */
   keptOn(address: string): StoreKept;
   /**
@@ -330,6 +333,8 @@ export function createAdminCalls(
       pd.callAt(address, KvMethods.Reclaim, { clusterId: header.clusterId }, withTimeout(options)),
     reclaim: (address, options) =>
       pd.callAt(address, KvMethods.Reclaim, { clusterId: header.clusterId, start: true }, withTimeout(options)),
+    tenantLoads: async (address, options) =>
+      (await pd.callAt(address, KvMethods.TenantLoads, { clusterId: header.clusterId }, withTimeout(options))).tenants,
     keptOn: (address) => withChecks(createRetainedDataCalls(net, address, timeoutMs, header), RETAINED_DATA_CALLS),
     compareRegion: (regionId, options) =>
       compareRegion(pd, scheduler, regionId, { ...options, timeoutMs: options?.timeoutMs ?? COMPARE_TIMEOUT_MS }),

@@ -137,6 +137,7 @@ export const ADMIN_CALLS = {
   endStoreWait: asyncCall({ address: string, storeId: unsigned, options: CHANGE }),
   storeSpace: asyncCall({ address: string, options: CALL }),
   reclaim: asyncCall({ address: string, options: CALL }),
+  tenantLoads: asyncCall({ address: string, options: CALL }),
   keptOn: syncCall({ address: string }),
   rebuildRecords: asyncCall({
     request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),

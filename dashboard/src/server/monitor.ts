@@ -172,7 +172,7 @@ export class Monitor {
   async #loadMetrics(): Promise<StoreMetrics> {
     const stores = (this.stores.value?.stores ?? []).filter(isLive).flatMap(({ store }) => store ?? []);
     const intervalMs = this.#intervalMs("metrics");
-    const metrics = await this.scraper.scrape(stores, maxGapMs(intervalMs));
+    const metrics = await this.scraper.scrape(await this.#admin(), stores, maxGapMs(intervalMs));
     this.latency = append(this.latency, metrics.p99Ms, intervalMs);
     return metrics;
   }

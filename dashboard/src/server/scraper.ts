@@ -1,6 +1,6 @@
 import { get, type IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
-import type { Store } from "@rhea/client";
+import type { Admin, Store } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { aggregateMetrics, parseMetrics, type Scrape, type StoreMetrics } from "./store-metrics.js";
 
@@ -25,7 +25,18 @@ async function download(address: string, signal: AbortSignal): Promise<string> {
   return body;
 }
 
-/** Scrapes `/metrics` of the stores for the monitor, and retains each store's previous scrape to compute rates. */
+async function keyspacesOf(admin: Pick<Admin, "tenantLoads">, { address }: Store): Promise<Scrape["keyspaces"]> {
+  const loads = await admin.tenantLoads(address, { timeoutMs: TIMEOUT_MS }).catch((error: unknown) => {
+    if (RheaError.from(error).code === "VERSION_UNSUPPORTED") return []; // during a rolling upgrade
+    throw error;
+  });
+  return new Map(loads.filter(({ kind }) => kind === "keyspace").map((load) => [load.name, load]));
+}
+
+/**
+ * Scrapes `/metrics` and the tenants' loads of the stores for the monitor, and retains each store's previous scrape to
+ * compute rates.
+ */
 export class Scraper {
   /** Names a store that the last round could not scrape. */
   error: string | undefined;
@@ -42,7 +53,7 @@ export class Scraper {
    * Runs one round. Rounds must not overlap, because each replaces the previous scrapes. Those older than `maxAgeMs`
    * are not used for rates. A store that fails is left out, and sets `error`.
    */
-  async scrape(stores: readonly Store[], maxAgeMs: number): Promise<StoreMetrics> {
+  async scrape(admin: Pick<Admin, "tenantLoads">, stores: readonly Store[], maxAgeMs: number): Promise<StoreMetrics> {
     const previous = new Map([...this.#previous].filter(([, { atMs }]) => Date.now() - atMs <= maxAgeMs));
     const current = new Map<string, Scrape>();
     const errors: string[] = [];
@@ -52,8 +63,9 @@ export class Scraper {
         const signal = AbortSignal.timeout(TIMEOUT_MS);
         try {
           const series = parseMetrics(await download(this.#dial(address), signal));
+          const keyspaces = await keyspacesOf(admin, store);
           // A restart resets the counters, so only scrapes of the same incarnation are compared.
-          current.set(`${store.storeId}/${store.incarnation}`, { atMs: Date.now(), series });
+          current.set(`${store.storeId}/${store.incarnation}`, { atMs: Date.now(), series, keyspaces });
         } catch (thrown) {
           const cause = signal.aborted ? "timed out" : RheaError.from(thrown).message;
           errors.push(`No metrics from ${store.name} at ${address}: ${cause}`);

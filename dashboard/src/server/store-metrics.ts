@@ -1,13 +1,16 @@
 /**
- * Derives latency and per-keyspace usage, which heartbeats do not carry, from two scrapes of the stores' Prometheus
- * metrics. The patterns here depend on the order in which a store prints its labels.
+ * Derives latency and per-keyspace usage, which heartbeats do not carry, from two scrapes of the stores. The patterns
+ * here depend on the order in which a store prints its labels.
  */
+import type { TenantLoad } from "@rhea/client";
 import type { TenantUsage } from "../api.js";
 
 export interface Scrape {
   readonly atMs: number;
-  /** Values by series, such as `tenant_weight{kind="keyspace",tenant="a"}`. */
+  /** Values by series, such as `request_seconds_bucket{type="read",operation="get",le="0.01"}`. */
   readonly series: ReadonlyMap<string, number>;
+  /** By name. */
+  readonly keyspaces: ReadonlyMap<string, TenantLoad>;
 }
 
 export interface StoreMetrics {
@@ -16,7 +19,7 @@ export interface StoreMetrics {
   readonly keyspaces: ReadonlyMap<string, TenantUsage>;
 }
 
-const SERIES = /^rhea_store_((?:request_seconds_bucket|tenant_\w+)\{.*\}) (\S+)$/gm;
+const SERIES = /^rhea_store_(request_seconds_bucket\{.*\}) (\S+)$/gm;
 /** Long polls, whose duration is not latency. */
 const LONG_POLL =
   /"read",operation="(?:changes|lock|watch_lock|reserve)"|operation="etcd_\w*(?:watch|campaign|observe|(?<!un)lock)"/;
@@ -56,14 +59,16 @@ export function aggregateMetrics(stores: readonly { before: Scrape | undefined; 
         const boundMs = bound === "+Inf" ? Infinity : Number(bound) * 1_000;
         buckets.set(boundMs, (buckets.get(boundMs) ?? 0) + rate);
       }
-      const [, metric, name] = /^tenant_(\w+)\{kind="keyspace",tenant="(.+)"/.exec(series) ?? [];
-      if (name === undefined) continue;
+    }
+    for (const [name, load] of after.keyspaces) {
+      const rateOf = (field: "busyMs" | "rejected") =>
+        Math.max(0, load[field] - (before.keyspaces.get(name)?.[field] ?? 0)) / seconds;
       const usage = keyspaces.get(name) ?? { cpuCores: 0, memoryBytes: 0, queueDelayMs: 0, rejectedPerSecond: 0 };
       keyspaces.set(name, usage);
-      if (metric === "busy_seconds_total") usage.cpuCores += rate;
-      if (metric === "rejected_total") usage.rejectedPerSecond += rate;
-      if (metric === "memory_bytes") usage.memoryBytes += value;
-      if (metric === "queue_delay_seconds") usage.queueDelayMs = Math.max(usage.queueDelayMs, value * 1_000);
+      usage.cpuCores += rateOf("busyMs") / 1_000;
+      usage.rejectedPerSecond += rateOf("rejected");
+      usage.memoryBytes += load.memoryBytes;
+      usage.queueDelayMs = Math.max(usage.queueDelayMs, load.queueDelayMs);
     }
   }
   return { p99Ms: { reads: p99(reads), writes: p99(writes) }, keyspaces };

@@ -87,7 +87,9 @@ function certificateExpiryGauge(): Gauge {
     registers: [],
     collect() {
       this.reset();
-      for (const [labels, seconds] of certificateExpiries()) this.labels(...labels).set(seconds);
+      // Anybody may read this, so the users' certificates share one series, which the earliest sets last.
+      for (const [[kind, file], seconds] of certificateExpiries().sort(([, a], [, b]) => b - a))
+        this.labels(kind, file.replace(/(?<=^|\/)user-[^/]+\.crt$/, "user-*.crt")).set(seconds);
     },
   });
 }

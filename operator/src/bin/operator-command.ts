@@ -43,6 +43,10 @@ export function operatorCommand(env: MainContext["env"]): Command {
       "where /livez, /readyz and /metrics are served; 0.0.0.0 includes IPv6",
       "0.0.0.0:8081",
     )
+    .option(
+      "--metrics-token-file <FILE>",
+      "has the bearer token with which /metrics also serves the tenants' series of clusters with TLS",
+    )
     .addOption(
       new Option("--log-level <LEVEL>", "minimum log level")
         .choices(["error", "warn", "info", "debug"])

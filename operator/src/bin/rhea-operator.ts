@@ -18,6 +18,7 @@ interface Options {
   readonly watchNamespaces: readonly string[];
   readonly leaderElectionNamespace?: string;
   readonly healthAddress: string;
+  readonly metricsTokenFile?: string;
   readonly logLevel: LogLevel;
   readonly kubeconfig?: string;
   readonly tokenReviewBinding?: string;
@@ -76,6 +77,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     address: options.healthAddress,
     readinessProblem: () => operator.readinessProblem(),
     registry: runtime.registry,
+    tenants: { tokenFile: options.metricsTokenFile, metrics: () => platform.tenants.scrape(logger) },
   });
   const scope = options.watchNamespaces.length === 0 ? "all namespaces" : options.watchNamespaces.join(", ");
   process.stdout.write(`rhea-operator ready: health ${health.address}, watches ${scope} at ${endpoint.server}\n`);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { closersPerTest } from "@rhea/testkit";
+import { closersPerTest, folderPerTest } from "@rhea/testkit";
 import { startHealthServer } from "./health-server.js";
 import { createRuntimeMetrics } from "./metrics.js";
 
@@ -19,6 +20,30 @@ describe("health server", () => {
     closers.keep(server);
     for (const host of hasIpv6 ? ["127.0.0.1", "[::1]"] : ["127.0.0.1"])
       assert.equal(await read(`http://${host}${server.address.replace(/^.*:/, ":")}/livez`), "200 ok\n");
+  });
+
+  const folder = folderPerTest();
+  it("serves the tenants' metrics only for the token that is in the file now", async () => {
+    const server = await startHealthServer({
+      address: "127.0.0.1:0",
+      readinessProblem: () => undefined,
+      registry: { contentType: createRuntimeMetrics().registry.contentType, metrics: () => Promise.resolve("open\n") },
+      tenants: { tokenFile: folder("token"), metrics: () => Promise.resolve("tenants\n") },
+    });
+    closers.keep(server);
+    const url = `http://${server.address}/metrics`;
+    const readWith = async (token: string) => {
+      const response = await fetch(url, { headers: { authorization: `Bearer ${token}` } });
+      return response.ok ? response.text() : response.status;
+    };
+    writeFileSync(folder("token"), "first\n");
+    assert.deepEqual(await Promise.all([readWith("first"), readWith(""), read(url)]), [
+      "open\ntenants\n",
+      "open\n",
+      "200 open\n",
+    ]);
+    writeFileSync(folder("token"), "second");
+    assert.deepEqual([await readWith("first"), await readWith("second")], [401, "open\ntenants\n"]);
   });
 
   it("answers the probes with the reason and serves the metrics", async () => {

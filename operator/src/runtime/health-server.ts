@@ -9,6 +9,8 @@ export interface HealthServerOptions {
   /** Returns why the process cannot do its work yet; undefined when it can. A candidate that does not lead is ready. */
   readonly readinessProblem: () => string | undefined;
   readonly registry: Pick<Registry, "metrics" | "contentType">;
+  /** Further metrics, for a reader with the bearer token that is in the file. */
+  readonly tenants?: { readonly tokenFile: string | undefined; readonly metrics: () => Promise<string> };
 }
 
 /** Serves `/livez`, `/readyz` and `/metrics` in plain HTTP. Throws UNAVAILABLE if the address is taken. */
@@ -20,13 +22,14 @@ export async function startHealthServer(
   const { address } = await withDualStack({ dualStack: true, address: options.address });
   return startStatusServer({
     address,
+    metricsTokenFile: options.tenants?.tokenFile,
     routes: {
       "/livez": () => page(undefined),
       "/readyz": () => page(options.readinessProblem()),
-      "/metrics": async () => ({
+      "/metrics": async (_query, namesTenants) => ({
         status: 200,
         contentType: options.registry.contentType,
-        body: await options.registry.metrics(),
+        body: [await options.registry.metrics(), namesTenants ? await options.tenants?.metrics() : ""].join(""),
       }),
     },
   });

@@ -1,6 +1,6 @@
 /** The Prometheus metrics of `rhea-pd`. The chart's alerts and dashboard query them by name. */
 import { CERTIFICATE_EXPIRY, type AuditCounts } from "@rhea/common";
-import { quotaUsedRatio, type UserUsage } from "@rhea/proto";
+import { USER_METRICS, type UserUsage } from "@rhea/proto";
 import { certificateExpiries } from "@rhea/rpc";
 import { Registry } from "prom-client";
 import { storeHealth } from "../cluster/index.js";
@@ -105,23 +105,16 @@ export const CLUSTER_METRICS: readonly Metric<Coordinator>[] = [
     "Metadata changes that are not durable yet.",
     ({ writeBehind }) => writeBehind.pending,
   ),
-  userGauge("keys", "Keys under a user's write grants.", ({ keys }) => keys),
-  userGauge("bytes", "Bytes of those keys and their values.", ({ bytes }) => bytes),
-  userGauge("quota_bytes", "A user's own quota, if it has one.", ({ quotaBytes }) => quotaBytes || undefined),
-  userGauge(
-    "quota_used_ratio",
-    "How full its own or its shared quota is. Above 1, its puts are refused.",
-    quotaUsedRatio,
-  ),
 ];
 
-function userGauge(name: string, help: string, read: (usage: UserUsage) => number | undefined): Metric<Coordinator> {
+/** Served like {@link CLUSTER_METRICS}, to a reader that may learn tenants' names. */
+export const USAGE_METRICS = USER_METRICS.map(({ read, ...metric }): Metric<Coordinator> => {
   const samples = (usage: UserUsage): [string[], number][] => {
     const value = read(usage);
     return value === undefined ? [] : [[[usage.name], value]];
   };
-  return gauge(`rhea_pd_user_${name}`, help, ({ usage }) => usage.usage().flatMap(samples), ["user"]);
-}
+  return { ...metric, labels: ["user"], read: ({ usage }) => usage.usage().flatMap(samples) };
+});
 
 function storeStates(coordinator: Coordinator): string[] {
   const { stores, settings } = coordinator.cluster;
@@ -132,7 +125,7 @@ function storeStates(coordinator: Coordinator): string[] {
 }
 
 /** The body of /metrics. `member` is undefined until the process serves. */
-export function pdMetrics(member: Pd | undefined, stats: ProcessStats): Promise<string> {
+export function pdMetrics(member: Pd | undefined, stats: ProcessStats, namesTenants: boolean): Promise<string> {
   // A new registry for each scrape, so that the series of a former leader or a removed store disappear.
   const registry = new Registry();
   collectMetrics(registry, MEMBER_METRICS, { member, ...stats });
@@ -145,6 +138,7 @@ export function pdMetrics(member: Pd | undefined, stats: ProcessStats): Promise<
   const guestHeartbeats = served.map(([clusterId, coordinator]) => [clusterId, heartbeats(coordinator)] as const);
   collectMetrics(registry, LEADER_METRICS, { host, guests });
   collectMetrics(registry, CLUSTER_METRICS, host, served);
+  if (namesTenants) collectMetrics(registry, USAGE_METRICS, host, served);
   collectMetrics(registry, HEARTBEAT_METRICS, heartbeats(host), guestHeartbeats);
   return registry.metrics();
 }

@@ -34,7 +34,7 @@ export async function startPd(
   audit?: ProcessAuditLog,
 ): Promise<RunningPd> {
   const member = memberConfigOf(config, logger);
-  const { net: unaudited, refusals, hasDebugPages } = memberNet(config, "pd", logger, audit);
+  const { net: unaudited, refusals, statusAccess } = memberNet(config, "pd", logger, audit);
   const net = auditedNet(unaudited, audit);
   const stats = { refusals, audit: audit?.counts };
   return startMember(member, {
@@ -49,7 +49,7 @@ export async function startPd(
         scrub: { bytesPerSecond: 1 << 20, logger },
       }),
     openStatus: (pd) =>
-      startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, stats) }),
+      startStatusServer({ address: config.statusAddress, ...statusAccess, routes: statusPages(pd, stats) }),
     onFatal: (error) => onFatal(lostIfDamaged(error, config.dataDir)),
     onLogLevel,
     checkAuthorities: (pem, ofGuests) => {

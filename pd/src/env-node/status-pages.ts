@@ -10,17 +10,17 @@ import { pdMetrics, type ProcessStats } from "./metrics.js";
 export function statusPages(
   member: () => Pd | undefined,
   stats: ProcessStats,
-): Record<string, () => StatusPage | Promise<StatusPage>> {
+): Record<string, (query: string, namesTenants: boolean) => StatusPage | Promise<StatusPage>> {
   return {
     "/livez": () => ({ status: 200, body: "ok\n" }),
     "/readyz": () => {
       const readiness = readinessOf(member());
       return readiness.isReady ? { status: 200, body: "ok\n" } : { status: 503, body: `${readiness.reason}\n` };
     },
-    "/metrics": async () => ({
+    "/metrics": async (_query, namesTenants) => ({
       status: 200,
       contentType: "text/plain; version=0.0.4; charset=utf-8",
-      body: await pdMetrics(member(), stats),
+      body: await pdMetrics(member(), stats, namesTenants),
     }),
     "/debug/cluster": () => ({
       status: member()?.leading === undefined ? 503 : 200,

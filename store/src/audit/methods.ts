@@ -81,6 +81,7 @@ export const METHOD_RULES: ReadonlyMap<string, Rule<unknown>> = new Map([
     Routes: READ,
     Revocation: READ,
     Reclaim: ({ start }) => (start ? {} : undefined),
+    TenantLoads: READ,
     Kept: ({ id, drop, keepMs }) => (id === 0 ? undefined : { details: { id, drop, keepMs } }),
     // auditedNet records it when the stream opens.
     KeptRows: () => undefined,

@@ -51,7 +51,7 @@ function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): 
 async function runStore(config: StoreConfig, procedures: readonly Procedure[], context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
   const audit = auditLogOf(config, logger);
-  const { net: unaudited, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger, audit);
+  const { net: unaudited, pdNet, refusals, statusAccess } = memberNet(config, "store", logger, audit);
   const net = auditedNet(unaudited, audit);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, pdNet, logger, audit };
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
@@ -61,7 +61,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const processStats = { refusals, certificateExpiries, loopLag: lag.times, ...processUsage };
   const [storeNow, phaseNow] = [() => served.store, () => phase];
   const routes = createPages(storeNow, env, phaseNow, { ...processStats, audit: audit?.counts });
-  const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
+  const status = await startStatusServer({ address: config.statusAddress, ...statusAccess, routes });
   tuneV8(config, storeNow);
   const onPhase = (next: string): void => void (phase = next);
   // Dumps the raft state for debugging, without stopping the process.

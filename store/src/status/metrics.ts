@@ -13,7 +13,7 @@ import {
   type Durations,
   type AuditCounts,
 } from "@rhea/common";
-import type { Tenant } from "@rhea/common/admission";
+import { TENANT_METRICS, type TenantLoad, type TenantMetric } from "@rhea/proto";
 import type { HostStats } from "@rhea/raft";
 import { READ_NAMES, WRITE_NAMES } from "../base/operation-names.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -21,6 +21,7 @@ import { BUSY_REASONS } from "../peers/summaries.js";
 import type { RunningStore } from "../process/start-store.js";
 import type { Region } from "../region/region.js";
 import { leaderlessRegions } from "./health.js";
+import { tenantLoads } from "./tenant-loads.js";
 
 /** `unknown`: the node has no such handler. `dropped`: too many invocations were waiting. */
 export type HandlerOutcome = "ok" | "failed" | "unknown" | "dropped";
@@ -42,8 +43,7 @@ export interface ProcessStats {
 /** What one scrape reads from. */
 interface Source extends ProcessStats, Pick<RunningStore, "engine" | "usedSize"> {
   readonly host: HostStats;
-  /** The tenants that get their own series. The others do not, because clients can invent any number of them. */
-  readonly tenants: readonly Tenant[];
+  readonly tenants: readonly TenantLoad[];
   readonly space: Awaited<ReturnType<Disk["space"]>>;
   readonly uptimeMs: number;
 }
@@ -64,15 +64,10 @@ const gauge = metricOf<"gauge", Reading>("gauge");
 const counter = metricOf<"counter", Reading>("counter");
 const histogram = metricOf<"histogram", Parameters<typeof histogramFamily>[2]>("histogram");
 
-function perTenant(
-  metric: typeof gauge | typeof counter,
-  name: string,
-  help: string,
-  read: (tenant: Tenant) => number,
-) {
+function perTenant({ read, ...metric }: TenantMetric<TenantLoad>) {
   const readAll = ({ tenants }: Source): Reading =>
-    tenants.map((tenant) => [[tenant.kind, tenant.name], read(tenant)] as const);
-  return metric(`tenant_${name}`, help, readAll, "kind", "tenant");
+    tenants.map((each) => [[each.kind, each.name], read(each) ?? 0] as const);
+  return { ...metric, labels: ["kind", "tenant"], read: readAll };
 }
 
 /** Every metric of a store. The dashboard and the Helm chart's alerts and graphs select them by name and label. */
@@ -288,26 +283,7 @@ export const STORE_METRICS = [
     "The memory budget of all tenants together",
     ({ engine }) => engine.admission.memory.limitBytes,
   ),
-  perTenant(gauge, "weight", "Weight of a declared user, or of a keyspace with a replica here", ({ weight }) => weight),
-  perTenant(
-    counter,
-    "busy_seconds_total",
-    "Time of the store's thread that a tenant has used, partly estimated",
-    ({ stats }) => stats.busyMs / 1_000,
-  ),
-  perTenant(
-    gauge,
-    "queue_delay_seconds",
-    "How long a tenant's oldest queued work has waited",
-    (tenant) => tenant.queueDelayMs() / 1_000,
-  ),
-  perTenant(counter, "rejected_total", "A tenant's calls rejected by the load shedder", ({ stats }) => stats.rejected),
-  perTenant(
-    gauge,
-    "memory_bytes",
-    "Estimated memory of a tenant's requests, responses and watchers",
-    ({ memory }) => memory.usedBytes,
-  ),
+  ...TENANT_METRICS.map(perTenant),
   counter("turns_total", "Turns of the raft host", ({ host }) => host.turns),
   counter("raft_messages_sent_total", "Raft messages sent", ({ host }) => host.messagesSent),
   counter("raft_messages_received_total", "Raft messages received", ({ host }) => host.messagesReceived),
@@ -373,13 +349,11 @@ export function createStoreMetrics(
   { clock, disk }: { readonly clock: Clock; readonly disk: Disk },
   startedMs: number,
   processStats: ProcessStats,
-): () => Promise<string> {
-  return async () => {
+): (namesTenants?: boolean) => Promise<string> {
+  return async (namesTenants = true) => {
     const space = await disk.space(dataDirectory);
     const uptimeMs = clock.monotonicMs() - startedMs;
-    const keyspaces = hostedKeyspaces(engine).map(({ name = "" }) => engine.admission.tenant("keyspace", name));
-    const system = engine.admission.tenants().filter(({ name }) => /^(system|admin)\//.test(name));
-    const tenants = [...users.tenants, ...system, ...keyspaces];
+    const tenants = namesTenants ? tenantLoads({ engine, users }) : [];
     const source = { ...processStats, tenants, engine, usedSize, space, uptimeMs, host: engine.host.stats() };
     const registry = new Registry();
     const histograms: object[] = [];

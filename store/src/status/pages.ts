@@ -14,7 +14,7 @@ export interface Page {
 }
 
 /** Pages by path. */
-export type Pages = Readonly<Record<string, (query: string) => Promise<Page>>>;
+export type Pages = Readonly<Record<string, (query: string, namesTenants?: boolean) => Promise<Page>>>;
 
 /**
  * Makes the pages. `store` gives undefined until the store serves: alive, not ready; `phase` returns the startup phase.
@@ -31,10 +31,12 @@ export function createPages(
     body: `${JSON.stringify(value, undefined, 2)}\n`,
   });
   const startedMs = env.clock.monotonicMs();
-  const onceServing = (page: (running: RunningStore) => Page | Promise<Page>) => async (): Promise<Page> => {
-    const running = store();
-    return running === undefined ? { status: 503, body: "starting\n" } : page(running);
-  };
+  const onceServing =
+    (page: (running: RunningStore, namesTenants: boolean) => Page | Promise<Page>) =>
+    async (_query: string, namesTenants = false): Promise<Page> => {
+      const running = store();
+      return running === undefined ? { status: 503, body: "starting\n" } : page(running, namesTenants);
+    };
   let measured: { readonly store: RunningStore; readonly metrics: ReturnType<typeof createStoreMetrics> } | undefined;
   return {
     "/livez": async () => ({ status: 200, body: "ok\n" }),
@@ -50,10 +52,14 @@ export function createPages(
         body: /(?:^|&)verbose\b/.test(query) || !isReady ? lines + summary : summary,
       };
     },
-    "/metrics": onceServing(async (running) => {
+    "/metrics": onceServing(async (running, namesTenants) => {
       if (measured?.store !== running)
         measured = { store: running, metrics: createStoreMetrics(running, env, startedMs, processStats) };
-      return { status: 200, contentType: "text/plain; version=0.0.4; charset=utf-8", body: await measured.metrics() };
+      return {
+        status: 200,
+        contentType: "text/plain; version=0.0.4; charset=utf-8",
+        body: await measured.metrics(namesTenants),
+      };
     }),
     "/debug/regions": onceServing((running) => json(describeRegions(running))),
     "/debug/describe": onceServing((running) => json(describeStore(running))),

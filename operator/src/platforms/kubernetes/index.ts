@@ -6,5 +6,6 @@
  */
 export { createPlatformMetrics } from "./metrics.js";
 export { startOperator } from "./startup/operator.js";
+export { TenantMetrics } from "./tenant-metrics.js";
 export type { PdTarget } from "./deps.js";
 export type { PrefixStore } from "./users/prefix-claims.js";

@@ -11,6 +11,7 @@ import { ROLLOUT_FAILED, type Plan } from "../../plan/index.js";
 import type { ClusterIdentity } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
 import { createBackupMetrics, createStandbyMetrics, gaugesIn } from "./backups/metrics.js";
+import { TenantMetrics } from "./tenant-metrics.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
@@ -50,7 +51,9 @@ export function createPlatformMetrics(registry: Registry) {
   const recordBackup = createBackupMetrics(registry);
   const recordStandby = createStandbyMetrics(registry);
   const { colocated, colocatedPd } = createColocationGauges(registry);
+  const tenants = new TenantMetrics();
   return {
+    tenants,
     recordBackup,
     recordStandby,
     record(
@@ -89,6 +92,7 @@ export function createPlatformMetrics(registry: Registry) {
     },
     /** Drops the gauges of a cluster that is gone. */
     forget(namespace: string, name: string): void {
+      tenants.track({ namespace, name }, undefined);
       recordBackup({ namespace, name }, undefined);
       recordStandby({ namespace, name }, undefined);
       for (const each of Object.values(gauges)) each.remove({ namespace, name });

@@ -8,7 +8,7 @@ import { readClocks } from "../times.js";
 import { observeTeamUsers, pollClaims } from "../users/report.js";
 import { gatherObjects, liveCluster, type ClusterObjects } from "./cluster-objects.js";
 import { observe } from "./observe.js";
-import { detectDeletedPods, observeAdministrator, pollPd } from "./pd-connection.js";
+import { canPollPd, detectDeletedPods, observeAdministrator, pollPd, targetOf } from "./pd-connection.js";
 import { observeRollouts } from "./revisions.js";
 import { observeSharedPd } from "./shared-pd.js";
 import { checkTemplates, reportTemplates } from "./template-check.js";
@@ -48,6 +48,9 @@ export async function observeCluster(deps: PlatformDeps, before: ClusterObjects)
     ...observeAdministrator(deps, objects),
   };
   deps.metrics?.recordPd(objects.identity, observed, objects.desired.suspend);
+  // A new connection for each scrape, because one keeps the IPs that the stores' pods had.
+  const target = objects.desired.tls.isEnabled && canPollPd(deps, objects) && targetOf(deps, objects, reconcilerState);
+  deps.metrics?.tenants.track(objects.identity, target === false ? undefined : () => deps.connectPd(target));
   return { reconcilerState, times, objects, observed, refused: reportTemplates(templates, observed) };
 }
 

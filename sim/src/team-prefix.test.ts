@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { claimPrefix, type ClaimRule } from "@rhea/resources/data";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finishCall } from "./merges/merge-context.js";
 import { createSimContext } from "./world/context.js";
 import { processEnvironment } from "./world/process-environment.js";

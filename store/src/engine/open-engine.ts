@@ -126,12 +126,24 @@ export async function openEngine(
     onFatal: fatal,
     observer: options.observer,
   });
-  await finishMerges(kv, log);
-  await engine.recover(host, planStartup(stored, log.groups(), check));
-  markers.settle(check); // the affected peers are now durably marked corrupt
-  if (storedLevel < MIN_LEVEL) await overlay.flush();
+  await closingOnError(engine, async () => {
+    await finishMerges(kv, log);
+    await engine.recover(host, planStartup(stored, log.groups(), check));
+    markers.settle(check); // the affected peers are now durably marked corrupt
+    if (storedLevel < MIN_LEVEL) await overlay.flush();
+  });
   host.start();
   return engine;
+}
+
+/** A store that meets a damaged block while it recovers starts over in this process, so nothing may stay open. */
+async function closingOnError(engine: StoreEngineCore, recover: () => Promise<void>): Promise<void> {
+  try {
+    await recover();
+  } catch (error) {
+    await Promise.allSettled([engine.close()]); // its flush fails for the same cause
+    throw error;
+  }
 }
 
 /** Queues the migrations that the disk's level needs, and after them the raise to `MIN_LEVEL`. */

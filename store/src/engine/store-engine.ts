@@ -2,7 +2,7 @@
  * The store engine, like TiKV's raftstore: many regions on one raft log, raft host and key-value engine. Wires the
  * layers together and exposes them to the process.
  */
-import { RheaError, type RpcServer } from "@rhea/common";
+import { Closers, RheaError, type RpcServer } from "@rhea/common";
 import { AdmissionController } from "@rhea/common/admission";
 import type { LogStats, RaftHost } from "@rhea/raft";
 import { CutService } from "../backup/cut-service.js";
@@ -336,15 +336,17 @@ export class StoreEngineCore implements StoreEngine {
     this.keyspaces.close();
     this.readCuts.close();
     this.pins.expire(0);
-    await this.#tasks.close();
-    await this.#cuts.close();
-    await this.changeLogs.close();
-    for (const region of this.#table.regions.values()) {
-      region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} is shutting down`));
-    }
-    await this.host.close();
-    await this.#tasks.tombstones.close();
-    await this.#parts.overlay.flush();
-    await this.#parts.log.close();
+    // In reverse order. Steps fail on a damaged engine, whose store starts over in this process.
+    const closers = new Closers();
+    closers.keep(this.#parts.log);
+    closers.add(() => this.#parts.overlay.flush());
+    closers.keep(this.#tasks.tombstones);
+    closers.add(() => this.#host?.close());
+    closers.add(() => {
+      for (const region of this.#table.regions.values())
+        region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} is shutting down`));
+    });
+    for (const part of [this.changeLogs, this.#cuts, this.#tasks]) closers.keep(part);
+    await closers.close();
   }
 }

@@ -122,7 +122,7 @@ module.exports = {
       from: {
         path: "^[^/]+/src/",
         pathNot: [
-          "^store/src/env-node/(?:leveldb/(?:batch|database|iterator)|stopped-store)\\.ts$",
+          "^store/src/env-node/(?:leveldb/(?:batch|binding|database|iterator)|stopped-store)\\.ts$",
           "\\.test\\.ts$",
           "/testing/",
         ],

@@ -1,6 +1,6 @@
 /** `npm run bench -- scrub`: what verifying LevelDB's tables costs at a start, and at the peak rates. */
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -25,6 +25,7 @@ const ROW_BYTES = 1_024;
 const BATCH_ROWS = 4_096;
 
 async function secondsToOpen(directory: string, isScrubbed: boolean): Promise<number> {
+  if (isScrubbed) writeFileSync(join(directory, "UNVERIFIED"), ""); // as after an early crash
   const beganMs = performance.now();
   const scrub = { bytesPerSecond: 4 << 20, logger: silentLogger };
   const kv = await openLevelKv({ directory, ...(isScrubbed && { scrub }) });

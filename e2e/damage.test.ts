@@ -75,7 +75,7 @@ describe("a cluster whose disks are hurt", function () {
       return !readdirSync(stores).includes(name);
     });
     await mended(kv, "replace-peer", "operator");
-    assert.match(logOf(name), /\.ldb: a block fails its checksum at byte \d+/);
+    assert.match(logOf(name), /: a block fails its checksum/);
   });
 
   it("replaces a store whose older copy was brought back", async () => {

@@ -22,13 +22,17 @@ export const ROOT = fileURLToPath(new URL("..", import.meta.url)).replace(/[/\\]
  * @throws {SetupError} with the cause and the next step
  */
 export async function setup({ root = ROOT, build = true, scope = "all" } = {}) {
-  if (installIsStale(root) === undefined && !commandsAreMissing(root) && !(build && buildIsStale(root, scope))) return;
-  await withLock(root, async () => {
-    const reason = installIsStale(root);
-    if (reason !== undefined) runInstall(root, reason);
-    if (commandsAreMissing(root)) linkCommands(root);
-    if (build && buildIsStale(root, scope)) await runBuild(root, scope);
-  });
+  if (installIsStale(root) !== undefined || commandsAreMissing(root) || (build && buildIsStale(root, scope))) {
+    await withLock(root, async () => {
+      const reason = installIsStale(root);
+      if (reason !== undefined) runInstall(root, reason);
+      if (commandsAreMissing(root)) linkCommands(root);
+      if (build && buildIsStale(root, scope)) await runBuild(root, scope);
+    });
+  }
+  if (!build) return;
+  const { installBinding } = await import("../binding/install.mjs"); // needs installed dependencies
+  await installBinding();
 }
 
 /**

@@ -1,7 +1,8 @@
 /** Damages LevelDB's tables as a disk does. */
-import { closeSync, openSync, readdirSync, statSync, writeSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { openLevelKv } from "@rhea/store/env-node";
+import { overwrite } from "@rhea/testkit";
 
 const SECTOR = 4_096;
 
@@ -16,7 +17,5 @@ export function zeroSector(directory: string): void {
   const [path = ""] = tables.sort((a, b) => statSync(b).size - statSync(a).size);
   const { size } = statSync(path);
   const offset = SECTOR * Math.floor(size / 2 / SECTOR);
-  const fd = openSync(path, "r+");
-  writeSync(fd, Buffer.alloc(SECTOR), 0, Math.min(SECTOR, size - offset), offset);
-  closeSync(fd);
+  overwrite(path, offset, Buffer.alloc(Math.min(SECTOR, size - offset)));
 }

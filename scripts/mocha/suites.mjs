@@ -20,7 +20,7 @@ export const COMMANDS = new Map([
   ["long", "npm run test:long"],
 ]);
 
-const FOLDERS = [...workspaces(ROOT), "scripts", "images", "bench", "e2e"];
+const FOLDERS = [...workspaces(ROOT), "binding", "scripts", "images", "bench", "e2e"];
 
 /** In the title of a test or its `describe`, this moves it from `quick` to `slow`. */
 const SLOW = "@slow";

@@ -3,6 +3,7 @@
  * program imports it. It knows the interfaces of `@rhea/common` and nothing of raft, stores or clusters.
  */
 export { closersPerTest } from "./closers-per-test.js";
+export { DAMAGE_KINDS, damageFile, overwrite } from "./env-node/damage.js";
 export { folderPerSuite, folderPerTest } from "./env-node/folder-per-test.js";
 export { freePort, listenOnLoopback } from "./env-node/free-port.js";
 export { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "./env-node/seaweedfs.js";

@@ -23,6 +23,7 @@ import type { ScratchStore } from "../kv/undo/scratch-store.js";
 import { UndoLog } from "../kv/undo/undo-log.js";
 import { FlushPacer } from "./flush-pacer.js";
 import type { DatabaseBatch } from "./leveldb/batch.js";
+import { loadedBinding } from "./leveldb/binding.js";
 import type { Database } from "./leveldb/database.js";
 import { openError, writeError } from "./leveldb/errors.js";
 import { openRepaired, type RepairListener } from "./leveldb/repair.js";
@@ -51,7 +52,7 @@ export interface LevelKvOptions {
   readonly compression?: boolean;
   /** Gets the progress of the repair, if release 0.1.0 was the last to open the directory. */
   readonly onRepair?: RepairListener | undefined;
-  /** How to verify the tables' checksums. Without it they are not verified, which suits only a scratch copy. */
+  /** How to verify the tables in the background. Without it `failed` is undefined, which suits only a scratch copy. */
   readonly scrub?: ScrubOptions;
   /** Default: Node's. */
   readonly reclaimerEnv?: ReclaimerEnvironment;
@@ -89,12 +90,12 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
     // rest.
     maxOpenFiles: 8_000,
   };
-  const scrub = options.scrub && new ScrubThread(directory, options.scrub);
+  const scrub = options.scrub && new ScrubThread(directory, options.scrub, (await loadedBinding()).verifiesBlocks);
   let database: Database | undefined;
   try {
     // First, because opening can start a compaction.
-    await scrub?.verifyAll();
-    database = await openRepaired(directory, tuning, options.onRepair);
+    await scrub?.beforeOpen();
+    database = await openRepaired(directory, tuning, options.onRepair, (fault) => scrub?.onFault(fault));
     scrub?.start();
     const openSpill = await prepareSpills(directory, options.undoMinFreeBytes ?? 0);
     return new LevelKv({ database, scrub, rows: new RowCache(rowCacheBytes), openSpill }, options);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
 import { nodeDisk } from "@rhea/common/env-node";
@@ -119,6 +119,61 @@ describe("leveldb engine under faults", () => {
     writeFileSync(join(inFolder("kv"), "MANIFEST-000001"), "");
     await open();
     assert.equal(engine.get("a"), undefined);
+  });
+
+  /** What a power cut or a disk can make of the last record, which begins at `at`. */
+  const tornEnds: Record<string, (bytes: Buffer, at: number) => Buffer> = {
+    "is cut short": (bytes) => bytes.subarray(0, -1),
+    "is missing": (bytes, at) => bytes.subarray(0, at),
+    "is zeros": (bytes, at) => bytes.fill(0, at),
+    "ends in zeros": (bytes) => bytes.fill(0, bytes.length - 12),
+    "has too great a length": (bytes, at) => bytes.fill(0x7f, at + 5, at + 6),
+  };
+  for (const [what, tear] of Object.entries(tornEnds)) {
+    it(`opens a log whose last batch ${what}, with the batches before it`, async () => {
+      await open();
+      await put("a", Buffer.from("1"));
+      const log = pathOf(/\.log$/);
+      const { size } = statSync(log);
+      await put("b", Buffer.alloc(100, 1));
+      await engine.close();
+      writeFileSync(log, tear(readFileSync(log), size));
+      await open();
+      assert.deepEqual([engine.get("a")?.toString(), engine.get("b")], ["1", undefined]);
+    });
+
+    it(`refuses a manifest whose last edit ${what}, and deletes no table`, async () => {
+      await open();
+      const manifest = pathOf(/^MANIFEST/);
+      const { size } = statSync(manifest);
+      await put("a", Buffer.from("1"));
+      await engine.reclaim("", "");
+      await engine.close();
+      writeFileSync(manifest, tear(readFileSync(manifest), size));
+      const before = names();
+      await assert.rejects(open(), { code: "CORRUPTION", details: { file: manifest } });
+      assert.deepEqual(names(), before);
+    });
+  }
+
+  it("opens after a power cut during a flush, which lost its edit or the name of the new log", async () => {
+    await open();
+    await put("a", Buffer.from("1"));
+    const oldLog = pathOf(/\.log$/);
+    const batches = readFileSync(oldLog);
+    await engine.reclaim("", "");
+    await engine.close();
+    const newLog = newestFile(names(), ".log") ?? "";
+    const manifest = names().find((name) => name.startsWith("MANIFEST")) ?? "";
+    writeFileSync(oldLog, batches);
+    for (const name of ["edit", "log"]) cpSync(inFolder("kv"), inFolder(name), { recursive: true });
+    writeFileSync(inFolder("edit", manifest), readFileSync(inFolder("kv", manifest)).subarray(0, -1));
+    rmSync(inFolder("log", newLog));
+    for (const name of ["edit", "log"]) {
+      await open({ directory: inFolder(name) });
+      assert.equal(engine.get("a")?.toString(), "1");
+      await engine.close();
+    }
   });
 
   for (const file of [/^CURRENT$/, /^MANIFEST/]) {

@@ -6,6 +6,7 @@ import type { KeyRange, RheaError } from "@rhea/common";
 /** A key with its value, as iterators give them. */
 export interface KvEntry {
   readonly key: string;
+  /** It may be a view of its whole slice, and keep that alive. Copy what stays for long. */
   readonly value: Buffer;
   /** See {@link KvRange.withHidden}. */
   readonly isHidden?: boolean;
@@ -118,7 +119,8 @@ export interface KvEngine {
   readonly reclaimer?: Reclaimer | undefined;
   /**
    * Rejects with CORRUPTION when the engine finds that its files are damaged. Its owner must then stop at once, because
-   * any read may be wrong. An engine that reads its files only when it opens lacks it.
+   * it takes no more writes, and reads may be wrong.
+   * An engine that reads its files only when it opens lacks it.
    */
   readonly failed?: Promise<void> | undefined;
   /** Reads a key, blocking. Callers must not change the result. */

@@ -15,7 +15,8 @@ import { ClassicLevel, type DatabaseOptions } from "classic-level";
 import { fromLatin1, type RheaError } from "@rhea/common";
 import type { KvIterator, KvRange, KvView } from "../../kv/engine.js";
 import { DatabaseBatch } from "./batch.js";
-import { openError, readError, writeError } from "./errors.js";
+import { loadedBinding, type Binding } from "./binding.js";
+import { isIoError, openError, readError, writeError } from "./errors.js";
 import { LogTracker, prepareDirectory } from "./files.js";
 import { Iterators, type Level, type LevelSnapshot } from "./iterator.js";
 import { scratchKey } from "./scratch-key.js";
@@ -31,6 +32,9 @@ export type Tuning = Pick<
  */
 export type WriteHook = (before: KvView, commit: () => Promise<void>) => Promise<void>;
 
+/** Gets each CORRUPTION that a read or a compaction meets, and DISK_FAILED for each I/O error of a read. */
+export type FaultListener = (fault: RheaError) => void;
+
 const SWITCH_POLL_MS = 2;
 
 export class Database implements KvView {
@@ -38,30 +42,33 @@ export class Database implements KvView {
   readonly #level: Level;
   readonly #iterators: Iterators;
   readonly #logs: LogTracker;
+  readonly #onFault: FaultListener | undefined;
   /** The end of the queue. Never rejects. */
   #tail: Promise<unknown> = Promise.resolve();
   /**
-   * The first failed write. LevelDB would go on appending behind a torn record, report success, and drop those batches
-   * when it opens again.
+   * The first failed write or damaged block. LevelDB would go on appending behind a torn record, report success, and
+   * drop those batches when it opens again.
    */
   #failure: RheaError | undefined;
   /** The asynchronous gets in progress. */
   readonly #gets = new Set<Promise<unknown>>();
 
-  private constructor(level: Level) {
+  private constructor(level: Level, binding: Binding, onFault: FaultListener | undefined) {
     this.directory = level.location;
     this.#level = level;
-    this.#iterators = new Iterators(level);
+    this.#iterators = new Iterators(level, binding, (error) => this.#failRead(error));
+    this.#onFault = onFault;
     this.#logs = new LogTracker(level.location);
   }
 
   /** Opens or creates a database. Throws LOCKED if another process has it, CORRUPTION or DISK_FAILED. */
-  static async open(directory: string, tuning: Tuning): Promise<Database> {
+  static async open(directory: string, tuning: Tuning, onFault?: FaultListener): Promise<Database> {
     try {
+      const binding = await loadedBinding();
       await prepareDirectory(directory);
       const level: Level = new ClassicLevel(directory, { ...tuning, keyEncoding: "buffer", valueEncoding: "buffer" });
       await level.open();
-      return new Database(level);
+      return new Database(level, binding, onFault);
     } catch (error) {
       throw openError(directory, error);
     }
@@ -71,7 +78,7 @@ export class Database implements KvView {
     try {
       return this.#level.getSync(scratchKey(key));
     } catch (error) {
-      throw readError(this.directory, error);
+      throw this.#failRead(error);
     }
   }
 
@@ -82,7 +89,7 @@ export class Database implements KvView {
     try {
       return await values;
     } catch (error) {
-      throw readError(this.directory, error);
+      throw this.#failRead(error);
     } finally {
       this.#gets.delete(values);
     }
@@ -121,8 +128,8 @@ export class Database implements KvView {
   }
 
   /**
-   * Writes a batch after all earlier ones. With `sync`, it is durable when this resolves. Rejects with DISK_FAILED, as
-   * do all later writes and compactions.
+   * Writes a batch after all earlier ones. With `sync`, it is durable when this resolves. Rejects with DISK_FAILED or
+   * CORRUPTION, as do all later writes and compactions.
    */
   write(batch: DatabaseBatch, { sync, hook }: { readonly sync: boolean; readonly hook?: WriteHook }): Promise<void> {
     const commit = (): Promise<void> => this.#commit(batch, sync);
@@ -141,7 +148,7 @@ export class Database implements KvView {
   async deleteAbsent(keys: readonly string[]): Promise<void> {
     if (keys.length === 0) return;
     await this.#enqueue("write a batch", async () => {
-      // A failed read must not count as a failed write, which is final.
+      // An I/O error of a read must not count as a failed write, which is final.
       const values = await this.getMany(keys).catch(() => undefined);
       if (values === undefined) return;
       const batch = this.batch();
@@ -187,11 +194,20 @@ export class Database implements KvView {
       try {
         return await step();
       } catch (error) {
-        throw (this.#failure = writeError(this.directory, what, error));
+        const failure = (this.#failure ??= writeError(this.directory, what, error));
+        if (failure.code === "CORRUPTION") this.#onFault?.(failure);
+        throw failure;
       }
     });
     this.#tail = done.catch(() => undefined).then(() => Promise.allSettled(this.#gets));
     return done;
+  }
+
+  #failRead(error: unknown): RheaError {
+    const failure = readError(this.directory, error);
+    if (failure.code === "CORRUPTION") this.#failure ??= failure;
+    if (failure.code === "CORRUPTION" || isIoError(error)) this.#onFault?.(failure);
+    return failure;
   }
 
   #viewOf(snapshot: LevelSnapshot): KvView {
@@ -202,7 +218,7 @@ export class Database implements KvView {
         try {
           return this.#level.getSync(scratchKey(key), options);
         } catch (error) {
-          throw readError(this.directory, error);
+          throw this.#failRead(error);
         }
       },
       iterate: (range) => {

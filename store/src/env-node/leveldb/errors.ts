@@ -11,8 +11,8 @@ function messageOf(error: unknown): string {
 }
 
 /**
- * The error for files that cannot be opened because they are damaged or missing. Offline checks drop the advice by
- * cutting the message at its first "; " (`reasonOf`).
+ * The error for files that are damaged or missing. Offline checks drop the advice by cutting the message at its first
+ * "; " (`reasonOf`).
  */
 export function damagedError(file: string, problem: string, cause?: unknown): RheaError {
   return new RheaError("CORRUPTION", `${file}: ${problem}; replace this store, do not repair the files`, {
@@ -35,13 +35,12 @@ export function openError(directory: string, error: unknown): RheaError {
   return new RheaError("DISK_FAILED", `${directory}: could not open: ${messageOf(error)}`, { cause: error });
 }
 
-/**
- * The code decides what fails: when a region reports it, CORRUPTION ends only that peer, and DISK_FAILED stops the
- * process.
- */
+/** A synchronous get reports one without a code. */
+export const isIoError = (error: unknown): boolean => messageOf(error).startsWith("IO error: ");
+
 export function readError(directory: string, error: unknown): RheaError {
-  const code = codeOf(error) === "LEVEL_CORRUPTION" ? "CORRUPTION" : "DISK_FAILED";
-  return new RheaError(code, `${directory}: could not read: ${messageOf(error)}`, {
+  if (codeOf(error) === "LEVEL_CORRUPTION") return damagedError(directory, messageOf(error), error);
+  return new RheaError("DISK_FAILED", `${directory}: could not read: ${messageOf(error)}`, {
     cause: error,
     details: { file: directory },
   });
@@ -49,6 +48,7 @@ export function readError(directory: string, error: unknown): RheaError {
 
 /** `what` completes "could not". A write also reports that a compaction has met a damaged block. */
 export function writeError(directory: string, what: string, error: unknown): RheaError {
+  if (error instanceof RheaError && error.code === "CORRUPTION") return error;
   if (codeOf(error) === "LEVEL_CORRUPTION") return damagedError(directory, messageOf(error), error);
   return new RheaError("DISK_FAILED", `${directory}: could not ${what}: ${messageOf(error)}; the process must stop`, {
     cause: error,

@@ -3,7 +3,9 @@ import { statSync } from "node:fs";
 import { readFile, readdir, rm, stat, truncate } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { nodeDisk } from "@rhea/common/env-node";
+import { isDamage } from "./damage.js";
 import { damagedError } from "./errors.js";
+import { Manifest } from "./manifest.js";
 
 /** The manifest with which LevelDB creates a database. It is not synced, and the first open replaces it. */
 const FIRST_MANIFEST = "MANIFEST-000001\n";
@@ -47,17 +49,29 @@ export async function readIfPresent(directory: string, name: string): Promise<st
 
 /**
  * Creates the directory durably, and undoes an interrupted creation of the database. Throws CORRUPTION for tables
- * without CURRENT, which LevelDB would take for a new database and delete.
+ * without CURRENT, which LevelDB would take for a new database and delete, and for a damaged manifest.
  */
 export async function prepareDirectory(directory: string): Promise<void> {
   await nodeDisk.mkdir(directory);
   const current = await readIfPresent(directory, "CURRENT");
-  if (current !== undefined && current !== FIRST_MANIFEST) return;
+  if (current !== undefined && current !== FIRST_MANIFEST) {
+    verifyManifest(directory);
+    return;
+  }
   const file = join(directory, "CURRENT");
   if ((await readdir(directory)).some((name) => /\.(ldb|sst)$/.test(name)))
     throw damagedError(file, "it is missing or outdated, but tables are there");
   await rm(file, { force: true });
   await nodeDisk.syncDir(dirname(directory));
+}
+
+function verifyManifest(directory: string): void {
+  const manifest = Manifest.find(directory);
+  try {
+    manifest?.readWhole();
+  } catch (error) {
+    throw isDamage(error) ? damagedError(manifest?.path ?? directory, error.message, error) : error;
+  }
 }
 
 /**

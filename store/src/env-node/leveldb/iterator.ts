@@ -1,8 +1,8 @@
 /** LevelDB iterators that hold no snapshot. */
 import type { ClassicLevel } from "classic-level";
-import { EMPTY_BYTES, fromLatin1, toLatin1 } from "@rhea/common";
-import type { KvEntry, KvIterator, KvRange } from "../../kv/engine.js";
-import { readError } from "./errors.js";
+import { fromLatin1, type RheaError } from "@rhea/common";
+import type { KvIterator, KvRange } from "../../kv/engine.js";
+import type { Binding, NativeRows } from "./binding.js";
 import { SCAN_THREADS } from "./threads.js";
 
 export type Level = ClassicLevel<Buffer, Buffer>;
@@ -20,16 +20,22 @@ function withoutReferences(snapshot: LevelSnapshot): LevelSnapshot {
 /** Opens the iterators of one database, and limits how many of them read at a time. */
 export class Iterators {
   readonly #level: Level;
+  readonly #binding: Binding;
+  readonly #failRead: (error: unknown) => RheaError;
   #readers = 0;
   readonly #waiting: (() => void)[] = [];
 
-  constructor(level: Level) {
+  /** `failRead` gets the error of a read, and returns the one to throw. */
+  constructor(level: Level, binding: Binding, failRead: (error: unknown) => RheaError) {
     this.#level = level;
+    this.#binding = binding;
+    this.#failRead = failRead;
   }
 
   /** Scans the state of `snapshot`, which may be closed as soon as this returns. */
   open({ start, end, reverse = false }: KvRange, snapshot: LevelSnapshot, keysOnly = false): KvIterator {
     const iterator = this.#level.iterator({
+      ...this.#binding.iteratorOptions,
       gte: fromLatin1(start),
       ...(end !== "" && { lt: fromLatin1(end) }),
       reverse,
@@ -40,17 +46,17 @@ export class Iterators {
     });
     return {
       next: async (max) => {
-        let rows: [Buffer, Buffer | undefined][];
+        let rows: NativeRows;
         if (++this.#readers > SCAN_THREADS) await new Promise<void>((resolve) => this.#waiting.push(resolve));
         try {
           rows = await iterator.nextv(max);
         } catch (error) {
-          throw readError(this.#level.location, error);
+          throw this.#failRead(error);
         } finally {
           this.#readers--;
           this.#waiting.shift()?.();
         }
-        return rows.map(([key, value = EMPTY_BYTES]): KvEntry => ({ key: toLatin1(key), value }));
+        return this.#binding.entriesOf(rows);
       },
       close: () => iterator.close(),
     };

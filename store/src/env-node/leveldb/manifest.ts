@@ -2,8 +2,8 @@
  * Reads which tables a LevelDB database has, without opening it. Its manifest is a log (LevelDB's doc/log_format.md) of
  * edits, each of which adds and removes tables (db/version_edit.cc).
  */
-import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync } from "node:fs";
-import { join } from "node:path";
+import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync, readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { ByteCursor } from "./byte-cursor.js";
 import { maskedCrc32c } from "./crc32c.js";
 
@@ -11,12 +11,16 @@ const BLOCK_BYTES = 32_768;
 /** A fragment begins with a checksum in four bytes, its length in two, and its kind in one. */
 const HEADER_BYTES = 7;
 const FRAGMENT = { whole: 1, last: 4 } as const;
-const TAG = { comparator: 1, compactPointer: 5, deletedFile: 6, newFile: 7 } as const;
+const TAG = { comparator: 1, logNumber: 2, compactPointer: 5, deletedFile: 6, newFile: 7 } as const;
+
+export const logName = (fileNumber: number): string => `${String(fileNumber).padStart(6, "0")}.log`;
 
 export class Manifest {
   readonly path: string;
   /** The size in bytes of each table, by its number. */
   readonly tables = new Map<number, number>();
+  /** The number of the oldest log whose batches are in no table; 0 if no edit has named one. */
+  logNumber = 0;
   /** The end of the last complete edit. */
   #readTo = 0;
 
@@ -62,6 +66,29 @@ export class Manifest {
     return this.#readTo > start;
   }
 
+  get bytes(): number {
+    return this.#readTo;
+  }
+
+  /**
+   * Reads to the end. Throws as `readOn` does, and RangeError if the last edits are lost. LevelDB would take that for
+   * an interrupted append, open without the tables that they added, and delete those.
+   *
+   * A log is deleted only once an edit that names a later one is durable, so no crash removes the log of the last edit.
+   * A power cut can lose the name of a new log, but then the one before it is still there. LevelDB itself notices the
+   * loss of an edit that only replaced tables.
+   */
+  readWhole(): void {
+    const isNamedOrOlder = (name: string): boolean => name.endsWith(".log") && Number.parseInt(name) <= this.logNumber;
+    this.readOn();
+    while (this.logNumber > 0 && !readdirSync(dirname(this.path)).some(isNamedOrOlder)) {
+      // A process that has the database open may have moved on to another log or manifest.
+      if (this.readOn()) continue;
+      if (Manifest.find(dirname(this.path))?.path !== this.path) return;
+      throw new RangeError(`its last edits are lost, or the log ${logName(this.logNumber)} is`);
+    }
+  }
+
   /** An edit lists its removals first, so a table that moves to the next level stays. */
   #apply(edit: Buffer): void {
     const cursor = new ByteCursor(edit, 0);
@@ -75,8 +102,9 @@ export class Manifest {
         skipString();
         continue;
       }
-      cursor.varint(); // a level, or the only field of the remaining tags
-      if (tag === TAG.compactPointer) skipString();
+      const field = cursor.varint(); // a level, or the only field of the remaining tags
+      if (tag === TAG.logNumber) this.logNumber = field;
+      else if (tag === TAG.compactPointer) skipString();
       else if (tag === TAG.deletedFile) this.tables.delete(cursor.varint());
       else if (tag === TAG.newFile) {
         this.tables.set(cursor.varint(), cursor.varint());

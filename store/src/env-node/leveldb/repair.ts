@@ -8,7 +8,7 @@
 import { fromLatin1, replaceFile } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { createYielder } from "../../base/time-slices.js";
-import { Database, type Tuning } from "./database.js";
+import { Database, type FaultListener, type Tuning } from "./database.js";
 import { openError } from "./errors.js";
 import { readIfPresent } from "./files.js";
 import { checkKeys } from "./misplaced-rows.js";
@@ -36,11 +36,16 @@ export interface RepairProgress {
 export type RepairListener = (progress: RepairProgress) => void;
 
 /** Opens a database, and repairs it unless it is known to be in order. Throws as {@link Database.open} does. */
-export async function openRepaired(directory: string, tuning: Tuning, onRepair?: RepairListener): Promise<Database> {
+export async function openRepaired(
+  directory: string,
+  tuning: Tuning,
+  onRepair?: RepairListener,
+  onFault?: FaultListener,
+): Promise<Database> {
   let database: Database | undefined;
   try {
     const fromKey = await firstUncheckedKey(directory);
-    database = await Database.open(directory, tuning);
+    database = await Database.open(directory, tuning, onFault);
     // At once, because opening can start a compaction.
     if (fromKey !== undefined) await repair(database, fromKey, onRepair);
     await writeMarker(directory, "");

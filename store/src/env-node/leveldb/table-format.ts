@@ -59,6 +59,12 @@ export function checked(withTrailer: Buffer): Buffer {
   return withTrailer;
 }
 
+/** Gives a block the checksum of its present contents. */
+export function seal(withTrailer: Buffer): void {
+  const end = withTrailer.length - CHECKSUM_BYTES;
+  withTrailer.writeUInt32LE(maskedCrc32c(withTrailer, 0, end), end);
+}
+
 /**
  * Each key is stored without the prefix that it shares with the one before. The block ends with an array of offsets.
  */

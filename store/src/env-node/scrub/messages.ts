@@ -5,6 +5,8 @@ export interface ScrubWorkerData {
   readonly directory: string;
   readonly bytesPerSecond: number;
   readonly maxHeldTables: number;
+  /** Whether to verify the inputs of compactions, because LevelDB has not. */
+  readonly verifiesInputs: boolean;
 }
 
 /** The worker answers each request with `done`, after any other report that it causes. */
@@ -13,6 +15,8 @@ export type ScrubRequest = "verifyAll" | "start" | "releaseCompacted";
 export type ScrubReport =
   | { readonly kind: "done" }
   | { readonly kind: "progress"; readonly doneBytes: number; readonly totalBytes: number }
+  /** It has verified every table that was there when the pass began. */
+  | { readonly kind: "pass" }
   /** The worker does nothing afterwards. */
   | { readonly kind: "damage"; readonly damage: Damage }
   /** An error that is no sign of damage, such as too many open files. The worker tries again. */

@@ -1,10 +1,11 @@
 /** Makes the undamaged rows of a database readable, for the offline tools. */
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync, existsSync, readSync } from "node:fs";
 import { join } from "node:path";
-import { Manifest } from "../leveldb/manifest.js";
-import { FOOTER_BYTES, MAGIC, TRAILER_BYTES, decodeBlock, tableName } from "../leveldb/table-format.js";
+import { isDamage } from "../leveldb/damage.js";
+import { Manifest, logName } from "../leveldb/manifest.js";
+import { FOOTER_BYTES, MAGIC, TRAILER_BYTES, decodeBlock, seal, tableName } from "../leveldb/table-format.js";
 import { DAMAGE_MARKER } from "./scrub-thread.js";
-import { damagedBlocks, isDamage, type DamagedBlock } from "./verify-table.js";
+import { damagedBlocks, type DamagedBlock } from "./verify-table.js";
 
 /**
  * Replaces each damaged table by a copy without the blocks at which LevelDB would fail, and describes the damage.
@@ -15,10 +16,12 @@ export function salvageTables(scratch: string): string[] {
   const found = existsSync(marker) ? [`the store had found damage (${readFileSync(marker, "utf8").trim()})`] : [];
   const manifest = Manifest.find(scratch);
   try {
-    manifest?.readOn();
+    manifest?.readWhole();
   } catch (error) {
     if (!isDamage(error)) throw error;
     found.push(`the manifest is damaged (${error.message})`);
+    // With the log that it names, the database opens in the state of the last edit that is left.
+    if (manifest !== undefined) writeFileSync(join(scratch, logName(manifest.logNumber)), "", { flag: "a" });
   }
   for (const [fileNumber, size] of manifest?.tables ?? []) {
     const name = tableName(fileNumber);
@@ -46,6 +49,7 @@ function salvageTable(path: string, size: number): DamagedBlock[] {
 /** To LevelDB, zeros are a block without rows. Its footer names the first four bytes as both indexes. */
 function emptyTable(size: number): Buffer {
   const table = Buffer.alloc(size);
+  seal(table.subarray(0, 4 + TRAILER_BYTES));
   table.set([0, 4, 0, 4], size - FOOTER_BYTES);
   table.writeBigUInt64LE(MAGIC, size - 8);
   return table;
@@ -67,6 +71,7 @@ function readAround(fd: number, size: number, damaged: readonly DamagedBlock[]):
       if (!isDamage(error)) throw error;
       block.fill(0);
     }
+    seal(block);
   }
   readSync(fd, table, at, size - at, at);
   return table;

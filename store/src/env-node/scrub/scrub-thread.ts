@@ -1,5 +1,5 @@
-/** Runs the scrubber of one database in a worker thread, and records the damage that it finds. */
-import { writeFileSync } from "node:fs";
+/** Runs the scrubber of one database in a worker thread, and records the damage that it or a read finds. */
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { RheaError, deferred, rateLimitedLogger, type Logger } from "@rhea/common";
@@ -12,14 +12,22 @@ import type { ScrubReport, ScrubRequest, ScrubWorkerData } from "./messages.js";
 import type { Damage } from "./scrubber.js";
 
 /**
- * Names the damage that was found while the database was open. Its tables may all verify later, but a compaction or a
- * conditional write can have carried the damage into them.
+ * Names the damage that was found while the database was open. Its tables may all verify later, but with the prebuilt
+ * binding a compaction or a conditional write can have carried the damage into them.
  */
 export const DAMAGE_MARKER = "DAMAGED";
+/**
+ * Makes the next start verify all tables. LevelDB maps them into memory, so a sector that cannot be read kills the
+ * process with SIGBUS, and would do so after every start. The file therefore exists from a start without verification
+ * until the first pass ends or the database is closed, and after an I/O error.
+ */
+const UNVERIFIED_MARKER = "UNVERIFIED";
 /** Of the process's file descriptors. LevelDB takes up to a fifth, and the etcd port half. */
 const HELD_TABLES_RATIO = 1 / 8;
 /** The limit of macOS, which has no file to read it from. */
 const USUAL_OPEN_FILES = 10_240;
+
+const PREBUILT_NOTICE = "uses the prebuilt binding, which verifies no read: see docs/guides/install.md#the-binding";
 
 export interface ScrubOptions {
   /** The budget for verifying tables again. A start and the inputs of compactions do not count. */
@@ -29,24 +37,32 @@ export interface ScrubOptions {
   readonly onPhase?: ((phase: string) => void) | undefined;
 }
 
+/** All but `verified` have the {@link UNVERIFIED_MARKER}. `suspect` follows an I/O error, and is final. */
+type TableState = "verified" | "unverified" | "suspect";
+
 export class ScrubThread {
   readonly #directory: string;
   readonly #options: ScrubOptions;
+  readonly #verifiesBlocks: boolean;
   readonly #warnings: Logger;
   readonly #worker: Worker;
   readonly #failed = deferred();
   /** Resolve the requests that the worker has not answered, in order. */
   readonly #waiting: (() => void)[] = [];
   #state: "verifying" | "started" | "ended" = "verifying";
-  /** Why the verification at the start has failed. */
+  #tables: TableState = "unverified";
+  /** The first failure. */
   #refusal: RheaError | undefined;
 
-  constructor(directory: string, options: ScrubOptions) {
+  /** @param verifiesBlocks whether LevelDB verifies what it reads */
+  constructor(directory: string, options: ScrubOptions, verifiesBlocks: boolean) {
     this.#directory = directory;
     this.#options = options;
+    this.#verifiesBlocks = verifiesBlocks;
     this.#warnings = rateLimitedLogger(options.logger, nodeClock);
     const maxHeldTables = Math.floor(HELD_TABLES_RATIO * (maxOpenFiles() ?? USUAL_OPEN_FILES));
-    const workerData: ScrubWorkerData = { directory, bytesPerSecond: options.bytesPerSecond, maxHeldTables };
+    const { bytesPerSecond } = options;
+    const workerData: ScrubWorkerData = { directory, bytesPerSecond, maxHeldTables, verifiesInputs: !verifiesBlocks };
     // Without the application's flags and NODE_OPTIONS, which may preload its modules.
     const isolated = { execArgv: [], env: {}, resourceLimits: { maxYoungGenerationSizeMb: 3 } };
     this.#worker = new Worker(WORKER_SOURCE, { name: "scrubber", eval: true, workerData, ...isolated })
@@ -63,29 +79,42 @@ export class ScrubThread {
     return this.#failed.promise;
   }
 
-  /** Verifies every table before the database is opened. Throws CORRUPTION or DISK_FAILED. */
-  async verifyAll(): Promise<void> {
+  /** Verifies every table, unless that can be left to the reads. Throws CORRUPTION or DISK_FAILED. */
+  async beforeOpen(): Promise<void> {
     const earlier = await readIfPresent(this.#directory, DAMAGE_MARKER);
     if (earlier !== undefined)
       throw damagedError(join(this.#directory, DAMAGE_MARKER), `an earlier run found damage (${earlier.trim()})`);
+    if (!this.#verifiesBlocks) this.#options.logger.log("info", PREBUILT_NOTICE);
+    else if (!existsSync(join(this.#directory, UNVERIFIED_MARKER))) return;
     await this.#request("verifyAll");
     if (this.#refusal !== undefined) throw this.#refusal;
+    this.#tables = "verified";
   }
 
   /** Call it once the database is open. */
   start(): void {
     this.#state = "started";
+    this.#mark(this.#tables);
     void this.#request("start");
   }
 
-  /** Verifies the inputs of finished compactions and frees their space, without waiting for the next poll. */
+  /** See `FaultListener`. */
+  onFault(fault: RheaError): void {
+    if (fault.code === "CORRUPTION") this.#condemn(fault);
+    else this.#mark("suspect");
+  }
+
+  /** Lets the inputs of finished compactions go, which frees their space, without waiting for the next poll. */
   releaseCompacted(): Promise<void> {
     return this.#request("releaseCompacted");
   }
 
   /** Call it after the database is closed. Idempotent. */
   async close(): Promise<void> {
-    if (this.#state === "started") await this.releaseCompacted();
+    if (this.#state === "started") {
+      await this.releaseCompacted();
+      this.#trust();
+    }
     await this.#worker.terminate(); // closes its files
   }
 
@@ -105,6 +134,9 @@ export class ScrubThread {
       case "progress":
         this.#onProgress(report.doneBytes, report.totalBytes);
         return;
+      case "pass":
+        this.#trust();
+        return;
       case "damage":
         this.#onDamage(report.damage);
         return;
@@ -122,18 +154,39 @@ export class ScrubThread {
   }
 
   #onDamage({ file, problem, isIoError }: Damage): void {
-    if (this.#state !== "verifying" && isIoError) {
+    if (this.#state === "verifying") this.#fail(damagedError(file, problem));
+    else if (!isIoError) this.#condemn(damagedError(file, problem));
+    else {
       // The next start finds out whether the error has passed.
+      this.#mark("suspect");
       this.#fail(this.#cannotVerify(`${file}: ${problem}`));
-      return;
     }
+  }
+
+  #condemn(damage: RheaError): void {
+    if (this.#refusal?.code === "CORRUPTION") return;
     try {
-      if (this.#state !== "verifying")
-        writeFileSync(join(this.#directory, DAMAGE_MARKER), `${file}: ${problem}\n`, { flush: true });
+      writeFileSync(join(this.#directory, DAMAGE_MARKER), `${damage.message.split("; ")[0]}\n`, { flush: true });
     } catch (error) {
       this.#warnings.log("error", "could not record that a table is damaged", { error: String(error) });
+      this.#mark("suspect");
     }
-    this.#fail(damagedError(file, problem));
+    this.#fail(damage);
+  }
+
+  #trust(): void {
+    if (this.#tables === "unverified") this.#mark("verified");
+  }
+
+  #mark(tables: TableState): void {
+    this.#tables = tables;
+    const marker = join(this.#directory, UNVERIFIED_MARKER);
+    try {
+      if (tables === "verified") rmSync(marker, { force: true });
+      else writeFileSync(marker, "");
+    } catch (error) {
+      this.#warnings.log("warn", "could not record whether its tables are verified", { error: String(error) });
+    }
   }
 
   #fail(error: RheaError): void {

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { closeSync, cpSync, openSync, readFileSync, readdirSync, statSync, writeFileSync, writeSync } from "node:fs";
+import { cpSync, readFileSync, readdirSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { silentLogger } from "@rhea/common";
-import { createRandom, folderPerTest, type SimRandom } from "@rhea/testkit";
+import { createRandom, folderPerTest, overwrite, type SimRandom } from "@rhea/testkit";
 import { inSlices, type KvEngine } from "../../kv/engine.js";
 import { writeRows } from "../../testing/kv-rows.js";
 import { openLevelKv } from "../leveldb-engine.js";
+import { Manifest } from "../leveldb/manifest.js";
 import { salvageTables } from "./salvage.js";
 import { DamageFound, Scrubber, verifyDatabase } from "./scrubber.js";
 
@@ -33,18 +34,13 @@ describe("scrubbing LevelDB's tables", () => {
   }
   const tables = () => readdirSync(inFolder("kv")).filter((name) => name.endsWith(".ldb"));
   const table = () => join(inFolder("kv"), tables()[0] ?? "");
+  const manifest = () => Manifest.find(inFolder("kv"))?.path ?? "";
   const verify = () => verifyDatabase(inFolder("kv"), () => undefined);
 
-  /** In place, as a disk does. */
-  function overwrite(offset: number, bytes: Buffer) {
-    const fd = openSync(table(), "r+");
-    writeSync(fd, bytes, 0, bytes.length, offset);
-    closeSync(fd);
-  }
   /** Changes one value, and leaves its block readable. */
   function changeValue() {
     const literal = rows["key/1000"]?.subarray(0, 8) ?? "";
-    overwrite(readFileSync(table()).indexOf(literal), Buffer.from("X"));
+    overwrite(table(), readFileSync(table()).indexOf(literal), Buffer.from("X"));
   }
   async function scan() {
     const found: Record<string, Buffer> = {};
@@ -83,7 +79,8 @@ describe("scrubbing LevelDB's tables", () => {
     }
   });
 
-  it("refuses to open a damaged or truncated table, and changes no file", async () => {
+  it("refuses to open a damaged or truncated table after an unverified run, and changes no file", async () => {
+    writeFileSync(inFolder("kv", "UNVERIFIED"), "");
     const whole = readFileSync(table());
     const files = () => readdirSync(inFolder("kv")).map((name) => [name, statSync(inFolder("kv", name)).mtimeMs]);
     for (const bytes of [Buffer.from(whole).fill(0, SECTOR, 2 * SECTOR), whole.subarray(0, -1)]) {
@@ -108,28 +105,27 @@ describe("scrubbing LevelDB's tables", () => {
     clearInterval(keepAlive);
   });
 
-  it("stays refused after a compaction has given damaged rows a valid checksum", async () => {
+  it("stays refused after a compaction has read a damaged block", async () => {
     await open();
     await engine.reclaim("zz", "");
-    const damaged = table();
     changeValue();
     await compactAll();
-    await assert.rejects(async () => engine.failed, { code: "CORRUPTION", details: { file: damaged } });
+    await Promise.allSettled([writeRows(engine, { a: Buffer.from("1") })]);
+    await assert.rejects(async () => engine.failed, { code: "CORRUPTION", message: /fails its checksum/ });
     await engine.close();
-    verify();
     await assert.rejects(open(), { code: "CORRUPTION", message: /an earlier run found damage/ });
   });
 
   it("reports a compaction that cannot decode a block as CORRUPTION", async () => {
     await open({ isScrubbed: false });
-    overwrite(0, Buffer.from([0xff, 0xff, 0x7f]));
+    overwrite(table(), 0, Buffer.from([0xff, 0xff, 0x7f]));
     await compactAll();
     await assert.rejects(writeRows(engine, { a: Buffer.from("1") }), { code: "CORRUPTION" });
   });
 
   it("verifies every table in each pass, and finds nothing in sound ones through compactions", async () => {
     await open({ isScrubbed: false });
-    const scrubber = new Scrubber(inFolder("kv"), 0);
+    const scrubber = new Scrubber(inFolder("kv"), 0, true);
     for (const key of "abc") {
       await writeRows(engine, { [key]: Buffer.from("1") });
       await engine.reclaim(key, key);
@@ -140,9 +136,30 @@ describe("scrubbing LevelDB's tables", () => {
       const sizes = tables().map((name) => statSync(inFolder("kv", name)).size);
       assert.equal(
         bytes,
-        sizes.reduce((sum, size) => sum + size),
+        sizes.reduce((sum, size) => sum + size, statSync(manifest()).size),
       );
     }
+  });
+
+  it("finds a manifest that is damaged or cut while the database is open", async () => {
+    await open({ isScrubbed: false });
+    const scrubbers = [1, 2].map(() => new Scrubber(inFolder("kv"), 0, true));
+    for (const scrubber of scrubbers) scrubber.releaseCompacted();
+    truncateSync(manifest(), statSync(manifest()).size - 1);
+    assert.throws(() => scrubbers[0]?.verifyNext(), /its edits from byte \d+ on are lost/);
+    overwrite(manifest(), 10, Buffer.from("X"));
+    assert.throws(() => scrubbers[1]?.verifyNext(), /fails its checksum/);
+  });
+
+  it("salvages the rows from before the edit that a manifest has lost", async () => {
+    await open({ isScrubbed: false });
+    await writeRows(engine, { later: Buffer.from("1") });
+    await engine.reclaim("zz", "");
+    await engine.close();
+    truncateSync(manifest(), statSync(manifest()).size - 1);
+    assert.match(salvageTables(inFolder("kv")).join(), /^the manifest is damaged \(its last edits are lost/);
+    await open({ isScrubbed: false });
+    assert.deepEqual(await scan(), rows);
   });
 
   it("salvages the rows of the other blocks, wherever a sector is lost", async () => {

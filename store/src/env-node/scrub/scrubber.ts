@@ -1,18 +1,19 @@
 /**
- * Verifies the tables of one database: all before it opens, then in turn, and each once more after a compaction has
- * read it. A compaction gives damaged rows a valid checksum and deletes its inputs, so every table is kept open until
- * that last verification.
+ * Verifies the files of one database: all tables before it opens, and then its manifest and tables in turn. Without
+ * Rhea's build of the binding, a compaction gives damaged rows a valid checksum and deletes its inputs. Every table is
+ * therefore kept open, and verified once more after a compaction has read it.
  *
- * That also frees a table's blocks on this thread. LevelDB deletes files while it holds the mutex that every read
- * takes, which costs about 10 ms for a table on a busy machine, and 0.2 ms for one that is still open.
+ * Keeping a table open also frees its blocks on this thread. LevelDB deletes files while it holds the mutex that every
+ * read takes, which costs about 10 ms for a table on a busy machine, and 0.2 ms for one that is still open.
  *
  * Everything here blocks, and throws DamageFound or the errors of the file system.
  */
-import { closeSync, openSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
+import { isDamage } from "../leveldb/damage.js";
 import { Manifest } from "../leveldb/manifest.js";
 import { tableName } from "../leveldb/table-format.js";
-import { damagedBlocks, isDamage } from "./verify-table.js";
+import { damagedBlocks } from "./verify-table.js";
 
 export interface Damage {
   readonly file: string;
@@ -54,6 +55,7 @@ export class Scrubber {
   readonly #directory: string;
   readonly #manifest: Manifest;
   readonly #maxHeld: number;
+  readonly #verifiesInputs: boolean;
   /** By number. */
   readonly #held = new Map<number, OpenTable>();
   /** Whether `#held` reflects all edits that were read. */
@@ -62,15 +64,16 @@ export class Scrubber {
   #pass: number[] = [];
 
   /** Beyond `maxHeld` tables it keeps the newest open, which are the next to be compacted. */
-  constructor(directory: string, maxHeld: number) {
+  constructor(directory: string, maxHeld: number, verifiesInputs: boolean) {
     const manifest = Manifest.find(directory);
     if (manifest === undefined) throw new Error(`${directory} has no manifest`);
     this.#directory = directory;
     this.#manifest = manifest;
     this.#maxHeld = maxHeld;
+    this.#verifiesInputs = verifiesInputs;
   }
 
-  /** Verifies and closes the tables that compactions have replaced, and opens the new ones. */
+  /** Closes the tables that compactions have replaced, and opens the new ones. */
   releaseCompacted(): void {
     if (!readOn(this.#manifest) && this.#isCurrent) return;
     this.#isCurrent = false;
@@ -78,7 +81,8 @@ export class Scrubber {
     const released = [...this.#held].filter(([fileNumber]) => !wanted.has(fileNumber));
     for (const [fileNumber, table] of released) {
       this.#held.delete(fileNumber);
-      verifyAndClose(table);
+      if (this.#verifiesInputs) verifyAndClose(table);
+      else closeSync(table.fd);
     }
     for (const [fileNumber, bytes] of wanted) {
       const table = this.#held.get(fileNumber) ?? openTable(this.#directory, fileNumber, bytes);
@@ -91,14 +95,26 @@ export class Scrubber {
     return this.#pass.length === 0;
   }
 
-  /** Verifies the next table of the pass, or the first of a new one. Returns the bytes that it has read. */
+  /** Verifies the next table of the pass, or the manifest to begin a new one. Returns the bytes that it has read. */
   verifyNext(): number {
     const { tables } = this.#manifest;
-    if (this.isBetweenPasses) this.#pass = [...tables.keys()].sort((a, b) => b - a);
+    if (this.isBetweenPasses) {
+      this.#pass = [...tables.keys()].sort((a, b) => b - a);
+      return this.#verifyManifest();
+    }
     const fileNumber = this.#pass.pop() ?? 0;
     const bytes = tables.get(fileNumber);
     if (bytes !== undefined) verifyAndClose(openTable(this.#directory, fileNumber, bytes));
     return bytes ?? 0;
+  }
+
+  /** LevelDB reads it only when it opens, by when other replicas may be damaged too. */
+  #verifyManifest(): number {
+    const again = new Manifest(this.#manifest.path);
+    readOn(again);
+    if (again.bytes < this.#manifest.bytes && existsSync(again.path))
+      throw new DamageFound(again.path, new RangeError(`its edits from byte ${again.bytes} on are lost`));
+    return again.bytes;
   }
 }
 

@@ -1,6 +1,6 @@
-/** Verifies the checksum of every block of a table, which `classic-level` cannot make LevelDB do. */
+/** Verifies the checksum of every block of a table. */
 import { readSync } from "node:fs";
-import { isRangeError } from "@rhea/common";
+import { isDamage } from "../leveldb/damage.js";
 import {
   FOOTER_BYTES,
   checked,
@@ -18,11 +18,6 @@ export interface DamagedBlock extends BlockHandle {
   readonly part: "data" | "filter" | "index";
   readonly error: Error;
 }
-
-/** Whether an error of a read shows damage: bytes that fail a check, or a sector that the disk cannot read. */
-export const isDamage = (error: unknown): error is Error =>
-  (isRangeError(error) && !error.message.includes("allocation failed")) ||
-  (error as NodeJS.ErrnoException).code === "EIO";
 
 /**
  * Yields the damaged blocks of an open table. Blocking. Throws the other errors of the file system.

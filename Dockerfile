@@ -4,11 +4,15 @@ ARG BASE_IMAGE=gcr.io/distroless/cc-debian13
 
 # Docker's legacy builder sets no BUILDPLATFORM or TARGETARCH.
 FROM --platform=${BUILDPLATFORM:-linux} ${NODE_IMAGE} AS build
+ARG TARGETARCH
+# LevelDB's binding is compiled for the target. NODE_IMAGE may have the compilers already.
+RUN case $TARGETARCH in arm64) cpu=aarch64 ;; amd64) cpu=x86_64 ;; *) cpu=$(uname -m) ;; esac; \
+    command -v c++ && command -v $cpu-linux-gnu-g++ || \
+    { apt-get update && apt-get install -y --no-install-recommends g++ g++-$(echo $cpu | tr _ -)-linux-gnu; }
 ARG NPM_CONFIG_REGISTRY
 WORKDIR /src
 COPY . .
 RUN ["node", "scripts/setup.mjs", "--product"]
-ARG TARGETARCH
 RUN ["node", "images/write-layers.mjs", "/out"]
 
 FROM ${NODE_IMAGE} AS node

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { folderPerTest } from "@rhea/testkit";
 import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
@@ -50,6 +50,8 @@ describe("the package rhea serves a put when it is installed from", function () 
     for (const name of ["rhea", "rheactl", "kubectl-rhea", "rhea-store", "rhea-pd", "rhea-gateway"])
       assert.equal(command(name, "--version"), `${version}\n`, name);
     assert.match(readFileSync(`${folder}/node_modules/rhea/dist/THIRD_PARTY_NOTICES`, "utf8"), /^@grpc\/grpc-js /m);
+    const binaries = globSync("node_modules/**/classic-level/prebuilds/*/rhea-*.node", { cwd: folder });
+    assert.equal(binaries.length, 1, "it has installed its build of the binding, which needs a C++ compiler");
     await checkS3Client(`${bin}/rheactl`);
     writeFileSync(`${folder}/main.ts`, commonJsProgram("rhea", "rhea"));
     exec(folder, process.execPath, ...COMMONJS_COMPILER, "--skipDefaultLibCheck", "main.ts");

@@ -58,6 +58,13 @@ for (const { title, registry, path } of RELEASES)
       for (const file of PACKAGES) assert.equal(versionIn(run("tar", "-xzOf", file, "package/package.json")), VERSION);
     });
 
+    it("has the compiled binding for x64 and arm64 in each package that opens LevelDB", () => {
+      for (const file of PACKAGES) {
+        const found = run("tar", "-tzf", file).match(/(?<=^package\/binding\/prebuilds\/).*(?=\/rhea-.*\.node$)/gm);
+        assert.deepEqual(found?.sort(), /client|raft/.test(file) ? undefined : ["linux-arm64", "linux-x64"], file);
+      }
+    });
+
     it("has an image of the chosen name, whose programs load without the clone", () => {
       run("tar", "-xf", ARCHIVE, "-C", scratch);
       const manifest = readFileSync(join(scratch, "manifest.json"), "utf8");

@@ -2,6 +2,7 @@
 // launchers.
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { NODE } from "./node-layer.mjs";
 import { neededPackages, packageFiles } from "./packages.mjs";
 
@@ -28,12 +29,12 @@ const WEB_BUNDLES = ["web/main.js", "web/main.css"];
 /**
  * @param {string} root a built checkout
  * @param {string} [architecture] of the native modules, as Node names it
- * @returns {{ dependencies: Entries, programs: Entries, native: string[], launchers: { name: string, main: string }[] }}
- *   `native`: the installed native modules that are in the layer; `launchers`: each program, and its module in the
+ * @returns {Promise<{ dependencies: Entries, programs: Entries, native: string[], launchers: { name: string, main: string }[] }>}
+ *   `native`: where this machine has the layer's native modules; `launchers`: each program, and its module in the
  *   image
- * @throws {Error} if a program has no build, or a package is not installed
+ * @throws {Error} if a program has no build, a package is not installed, or the C++ compiler is missing
  */
-export function appLayers(root, architecture = process.arch) {
+export async function appLayers(root, architecture = process.arch) {
   const lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
   const programs = PROGRAMS.filter(({ folder, main }) => existsSync(join(root, folder, "src", `${main}.ts`)));
   for (const { name } of PROGRAMS.filter((program) => !programs.includes(program))) {
@@ -50,10 +51,10 @@ export function appLayers(root, architecture = process.arch) {
   const roots = [...new Set(programs.map(({ folder }) => folder))];
   for (const place of neededPackages(lock, roots)) {
     if (place.includes("node_modules/")) {
-      for (const [path, data] of packageFiles(root, place, `linux-${architecture}`)) {
+      const { files, binaries } = await dependencyFiles(root, place, architecture);
+      for (const [path, data] of files)
         dependencies.set(`${APP}/${place}/${path}`, { type: "file", mode: 0o644, data });
-        if (path.endsWith(".node")) native.push(join(root, place, path));
-      }
+      native.push(...binaries);
     } else {
       for (const [path, data] of builtFiles(root, place)) {
         own.set(`${APP}/${place}/${path}`, { type: "file", mode: 0o644, data });
@@ -70,6 +71,27 @@ export function appLayers(root, architecture = process.arch) {
     launchers.push({ name, main: path });
   }
   return { dependencies, programs: own, native, launchers };
+}
+
+/**
+ * The files of an npm package. Rhea's build of LevelDB's binding replaces the prebuilt ones, except in the image of a
+ * commit that has none.
+ *
+ * @param {string} root
+ * @param {string} place
+ * @param {string} architecture
+ */
+async function dependencyFiles(root, place, architecture) {
+  const files = packageFiles(root, place, `linux-${architecture}`);
+  const installed = [...files.keys()].filter((path) => path.endsWith(".node"));
+  const script = join(root, "binding/install.mjs");
+  if (place !== "node_modules/classic-level" || !existsSync(script))
+    return { files, binaries: installed.map((path) => join(root, place, path)) };
+  /** @type {typeof import("../binding/install.mjs")} */
+  const { shippedBuild } = await import(pathToFileURL(script).href);
+  const build = await shippedBuild(architecture);
+  for (const path of installed) files.delete(path);
+  return { files: new Map([...files, ...build.files]), binaries: [build.binary] };
 }
 
 /**

@@ -62,7 +62,7 @@ function options() {
  */
 async function buildImage(root, node, { version, revision, created, name, out, format }) {
   const started = performance.now();
-  const { dependencies, programs, native, launchers } = appLayers(root);
+  const { dependencies, programs, native, launchers } = await appLayers(root);
   const { description, license, repository } = JSON.parse(readFileSync(resolve(root, "package.json"), "utf8"));
   const label = "org.opencontainers.image";
   const config = {

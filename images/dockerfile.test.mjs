@@ -13,9 +13,16 @@ import { unpack } from "./unpack.mjs";
 
 /** @typedef {import("./tar.mjs").Entry} Entry */
 
+const ELF_MACHINE_AT = 18;
+const ELF_MACHINES = new Map(Object.entries({ x64: 62, arm64: 183 }));
 const DOCKERFILE = readFileSync(join(ROOT, "Dockerfile"), "utf8");
 /** Raising them to buildah's defaults needs CAP_SYS_RESOURCE. */
 const LIMITS = ["--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];
+/** What the build stage needs of Debian. */
+const TOOLS = [
+  ...["/bin", "/lib", "/lib64", "/etc/alternatives", "/usr/bin", "/usr/include", "/usr/lib", "/usr/libexec"],
+  ...["/usr/aarch64-linux-gnu", "/usr/x86_64-linux-gnu"],
+].filter((path) => existsSync(path));
 const OTHER = process.arch === "x64" ? "arm64" : "x64";
 
 const file = (/** @type {string | Uint8Array} */ data, mode = 0o644) =>
@@ -53,7 +60,7 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
     buildah(
       "config",
       arch,
-      "--env=PATH=/usr/local/bin",
+      "--env=PATH=/usr/local/bin:/usr/bin",
       "--env=npm_config_prefer_offline=true",
       "--env=npm_config_cache=/root/.npm",
       container,
@@ -62,9 +69,9 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
   }
 
   /** The other architecture's images have no programs, so a build that needed emulation would fail. */
-  function makeBases() {
+  async function makeBases() {
     const system = new Map(
-      [...nodeLayer(process.execPath, appLayers(ROOT).native)].filter(([path]) => !VOLUMES.has(path)),
+      [...nodeLayer(process.execPath, (await appLayers(ROOT)).native)].filter(([path]) => !VOLUMES.has(path)),
     );
     const npm = dirname(dirname(realpathSync(run("sh", "-c", "command -v npm"))));
     addBase("node", process.arch, (root) => {
@@ -98,7 +105,7 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
     unpack(new Map(Object.entries(leftovers)), folder("checkout"));
   }
 
-  /** Builds with this machine's npm cache. Returns a container of the image, and its root directory. */
+  /** Builds with this machine's npm cache, shell and compilers. Returns a container and its root directory. */
   function build(/** @type {string} */ architecture) {
     const platform = `--platform=linux/${ARCHITECTURES.get(architecture) ?? ""}`;
     const values = {
@@ -110,6 +117,7 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
       ...["build", platform, `--tag=rhea-${architecture}`, "--isolation=chroot", "--pull-never"],
       ...LIMITS,
       `--volume=${run("npm", "config", "get", "cache")}:/root/.npm`,
+      ...TOOLS.map((path) => `--volume=${realpathSync(path)}:${path}:ro`),
       ...Object.entries(values).map(([name, value]) => `--build-arg=${name}=${value}`),
       folder("checkout"),
     );
@@ -121,8 +129,8 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
    * @param {string} root
    * @param {string} architecture
    */
-  function assertContents(root, architecture) {
-    const { dependencies, programs } = appLayers(ROOT, architecture);
+  async function assertContents(root, architecture) {
+    const { dependencies, programs } = await appLayers(ROOT, architecture);
     const wanted = new Map([...dependencies, ...programs]);
     const found = readdirSync(join(root, APP), { recursive: true, withFileTypes: true })
       .filter((entry) => !entry.isDirectory())
@@ -135,39 +143,42 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
     for (const [path, entry] of wanted) {
       if (entry.type === "link") assert.equal(readlinkSync(join(root, path)), entry.target);
       if (entry.type !== "file") continue;
-      assert.ok(text(readFileSync(join(root, path))) === text(entry.data), `${path} differs`);
+      const data = readFileSync(join(root, path));
+      // This machine's default compiler may be another than Debian's.
+      if (path.endsWith(".node")) assert.equal(data.readUInt16LE(ELF_MACHINE_AT), ELF_MACHINES.get(architecture));
+      else assert.ok(text(data) === text(entry.data), `${path} differs`);
       assert.equal(lstatSync(join(root, path)).mode & 0o777, entry.mode, path);
     }
-    assert.ok(found.some((path) => path.includes(`/prebuilds/linux-${architecture}/`)));
+    assert.ok(found.some((path) => path.includes(`/prebuilds/linux-${architecture}/rhea-`)));
     for (const path of VOLUMES.keys()) assert.equal(lstatSync(join(root, path)).uid, USER);
   }
 
-  before(function () {
+  before(async function () {
     if (process.getuid?.() !== 0 || spawnSync("buildah", ["--version"]).status !== 0) this.skip();
     isStarted = true;
     const policy = file(JSON.stringify({ default: [{ type: "insecureAcceptAnything" }] }));
     unpack(new Map([[".config/containers/policy.json", policy]]), folder());
-    makeBases();
+    await makeBases();
     makeCheckout();
   });
   afterEach(() => {
     if (isStarted) buildah("rm", "--all");
   });
 
-  it("builds the files of `npm run image` from a Windows checkout, and the programs run", () => {
+  it("builds the files of `npm run image` from a Windows checkout, and the programs run", async () => {
     const { container, root } = build(process.arch);
-    assertContents(root, process.arch);
+    await assertContents(root, process.arch);
     const inImage = (/** @type {string[]} */ ...command) =>
       buildah("run", "--isolation=chroot", container, "--", ...command);
-    for (const { name } of appLayers(ROOT).launchers) assert.match(inImage(name, "--help"), /^ +--[a-z]+/m);
+    for (const { name } of (await appLayers(ROOT)).launchers) assert.match(inImage(name, "--help"), /^ +--[a-z]+/m);
     const write = `const { ClassicLevel } = require("/${APP}/node_modules/classic-level");
       new ClassicLevel("/var/lib/rhea/db").put("a", "1").then(() => console.log(process.getuid()));`;
     assert.equal(inImage("node", "--eval", write), String(USER));
   });
 
-  it("builds for the other architecture without emulation", () => {
+  it("builds for the other architecture without emulation", async () => {
     const { root } = build(OTHER);
-    assertContents(root, OTHER);
+    await assertContents(root, OTHER);
     for (const path of [NODE, "etc/base"]) assert.equal(readFileSync(join(root, path), "utf8"), OTHER);
   });
 });

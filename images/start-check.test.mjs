@@ -12,11 +12,11 @@ describe("an image with the pinned Node (needs micromamba and Linux on x64) @slo
   let entries = [];
   let cache = "";
 
-  before(function () {
+  before(async function () {
     const node = pinnedNode();
     if ("problem" in node) return this.skip();
     cache = dirname(dirname(dirname(node.path)));
-    const { dependencies, native } = appLayers(ROOT);
+    const { dependencies, native } = await appLayers(ROOT);
     // Without the largest packages, which the storage engine does not need, it unpacks faster.
     const packages = [...dependencies].filter(([path]) => !path.includes("/@"));
     entries = [...nodeLayer(node.path, native), ...packages];
@@ -40,6 +40,11 @@ describe("an image with the pinned Node (needs micromamba and Linux on x64) @slo
   it("has the licences of Node and its libraries", () => {
     for (const file of ["nodejs/LICENSE", "openssl/LICENSE.txt", "libstdcxx/RUNTIME.LIBRARY.EXCEPTION"])
       assert.ok(new Map(entries).has(`usr/share/doc/${file}`), file);
+  });
+
+  it("has Rhea's build of LevelDB's binding, and no other", () => {
+    const binaries = entries.map(([path]) => path).filter((path) => path.endsWith(".node"));
+    assert.match(binaries.join(), /^[^,]+\/classic-level\/prebuilds\/linux-x64\/rhea-[^,]+$/);
   });
 
   it("is refused without a library", () => {

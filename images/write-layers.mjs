@@ -15,6 +15,9 @@ if (folder === undefined || architecture === undefined) {
   console.error(folder === undefined ? "usage: node images/write-layers.mjs FOLDER" : problem);
   process.exit(2);
 }
-const { dependencies, programs } = appLayers(ROOT, architecture);
+const { dependencies, programs } = await appLayers(ROOT, architecture).catch((/** @type {Error} */ error) => {
+  console.error(error.message);
+  process.exit(1);
+});
 for (const [name, entries] of Object.entries({ volumes: VOLUMES, dependencies, programs }))
   unpack(entries, join(folder, name));

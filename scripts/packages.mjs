@@ -2,7 +2,7 @@
 // every program, `rheactl` alone, and the libraries. A library has the workspaces that it needs as bundled
 // dependencies, and leaves the rest to the registry. Equal builds give equal bytes.
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { packageFiles } from "../images/packages.mjs";
@@ -103,6 +103,22 @@ function gather({ folder: top }) {
 }
 
 /**
+ * Adds what the package `rhea` has to install its build of LevelDB's binding, if the package opens LevelDB.
+ *
+ * @param {Files} files
+ */
+function withBinding(files) {
+  const manifest = JSON.parse(String(files.get("package.json")));
+  if (!("classic-level" in manifest.dependencies)) return files;
+  const rhea = JSON.parse(read("package.json").toString());
+  const patterns = /** @type {string[]} */ (rhea.files).filter((path) => path.startsWith("binding/"));
+  for (const path of globSync(patterns, { cwd: ROOT })) files.set(path, read(path));
+  const dependencies = { ...manifest.dependencies, ...rhea.dependencies };
+  const scripts = { postinstall: rhea.scripts.postinstall };
+  return files.set("package.json", json({ ...manifest, dependencies, scripts }));
+}
+
+/**
  * @param {Package} top
  * @returns {Files}
  */
@@ -161,6 +177,6 @@ const pathOf = (/** @type {string} */ name) =>
 await emitDeclarations(LIBRARIES.map(({ folder }) => folder));
 const pack = ["pack", "--ignore-scripts=false", "--loglevel=warn", "--pack-destination", target];
 execFileSync("npm", pack, { cwd: ROOT, stdio: ["ignore", "ignore", "inherit"] });
-writeFileSync(pathOf("rheactl"), await tarball(rheactlFiles()));
-for (const library of LIBRARIES) writeFileSync(pathOf(library.name), await tarball(libraryFiles(library)));
+writeFileSync(pathOf("rheactl"), await tarball(withBinding(rheactlFiles())));
+for (const library of LIBRARIES) writeFileSync(pathOf(library.name), await tarball(withBinding(libraryFiles(library))));
 for (const name of [...LIBRARIES.map((library) => library.name), "rheactl", "rhea"]) console.log(pathOf(name));

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { NAME_A_NODE } from "../images/choose-node.mjs";
 import { PINNED_VERSION, pinnedNode } from "../images/pinned-node.mjs";
@@ -91,12 +91,20 @@ async function release({ folder, repository, version, node }) {
   await setupOrExit();
   const { chartArchive, plainManifest } = await import("./release/chart.mjs"); // needs installed dependencies
   runScript("charts/render-manifest.mjs", "--checksum");
+  const { shippedBuild } = await import("../binding/install.mjs");
+  const binaries = [];
+  for (const arch of ["x64", "arm64"]) binaries.push(...(await shippedBuild(arch)).files);
   mkdirSync(folder, { recursive: true });
   // Staged elsewhere, so that a failed step leaves no partial release.
   const staging = mkdtempSync(join(tmpdir(), "rhea-release-"));
   try {
     const image = join(staging, `rhea-image-${version}.tar`);
     runScript("images/build.mjs", "--name", repository, "--node", node, "--out", image);
+    // Only the packages of a release have compiled binaries.
+    for (const [path, data] of binaries) {
+      mkdirSync(dirname(join(ROOT, "binding", path)), { recursive: true });
+      writeFileSync(join(ROOT, "binding", path), data);
+    }
     runScript("scripts/packages.mjs", staging);
     // Helm's usual name, rhea-VERSION.tgz, is taken by the npm package.
     writeFileSync(join(staging, `rhea-chart-${version}.tgz`), await chartArchive(ROOT, repository));
@@ -107,7 +115,7 @@ async function release({ folder, repository, version, node }) {
       console.log(join(folder, name));
     }
   } finally {
-    rmSync(staging, { recursive: true, force: true });
+    for (const path of [staging, join(ROOT, "binding/prebuilds")]) rmSync(path, { recursive: true, force: true });
   }
 }
 

@@ -33,6 +33,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # downloads the pinned Node of the image
         with:
           init-shell: none
+      - name: Install the cross compiler for LevelDB's binding
+        run: sudo apt-get update && sudo apt-get install -y g++-aarch64-linux-gnu
       - name: Build the release
         run: npm run release -- "$RUNNER_TEMP/release" --expect-version "$GITHUB_REF_NAME" --image-repository "$IMAGE_REPOSITORY"
       - name: Push the image

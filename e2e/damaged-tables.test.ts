@@ -38,6 +38,6 @@ describe("a cluster with a zeroed sector", function () {
     zeroSector(join(cluster.dataDirOf("pd-0"), "data"));
     const { code, err } = await cluster.process("pd-0").ended;
     assert.equal(code, 7, err);
-    assert.match(err, /fails its checksum.*remove this member/);
+    assert.match(err, /DISK_LOST: .*\/data\b.*remove this member/);
   });
 });

@@ -142,7 +142,7 @@ describe("backup and restore", function () {
     const restoreKey = (key: string) => source.run(`${restore.replace("--prefix u/", `--key ${key}`)} --yes`);
     assert.deepEqual((await restoreKey("u/a"))["keys"], { ...NO_KEYS, changed: 1 });
     assert.deepEqual((await restoreKey("u/d"))["keys"], { ...NO_KEYS, deleted: 1 });
-    assert.deepEqual((await restoreKey("u/"))["keys"], NO_KEYS);
+    await source.refuses(`${restore.replace("--prefix", "--key")} --yes`, /NOT_FOUND.*check its spelling/);
     assert.deepEqual(await contentOf(kv, "u/"), ["u/a=1", "u/a\0=3", "u/ab=3", "u/b=1", "u/c=1", "u/dd=3"]);
   });
 

@@ -16,7 +16,9 @@ since the newest restore point, plus one hour.`;
 
 const NOT_WITH_KEY = [
   "prefix",
+  "all",
   "toPrefix",
+  "stripPrefix",
   "keyspace",
   "as",
   "owner",
@@ -26,6 +28,34 @@ const NOT_WITH_KEY = [
   "revisionMargin",
   "sequenceMargin",
 ];
+
+/** The flags that choose what is restored, and where to. */
+function withScopeFlags(command: Command): Command {
+  return command
+    .addOption(
+      new Option("--key <key>", "roll back only this key; it is deleted if it was created since").conflicts(
+        NOT_WITH_KEY,
+      ),
+    )
+    .option("--base64", "--key is in base64")
+    .option("--prefix <prefix>", "only keys and sequences with this prefix")
+    .addOption(
+      new Option("--all", "as --prefix, for all native keys; keyspaces and settings stay").conflicts([
+        "prefix",
+        "keyspace",
+        "allowAuthOff",
+        "skipIfRestored",
+        "bootstrap",
+      ]),
+    )
+    .option("--to-prefix <prefix>", "replace --prefix with this in the restored keys; with --all, prepend it")
+    .addOption(
+      new Option("--strip-prefix", "remove --prefix from the restored keys").conflicts(["toPrefix", "replace"]),
+    )
+    .addOption(new Option("--keyspace <name>", "only this etcd keyspace").conflicts(["prefix", "sequenceMargin"]))
+    .option("--as <name>", "restore --keyspace under this name")
+    .option("--owner <text>", "who manages the restored --keyspace");
+}
 
 /**
  * The operator starts `restore` with these flags (operator/src/backup/jobs.ts), also in images of other versions, so
@@ -38,21 +68,11 @@ export function addRestoreCommand(program: Command, run: Runner): void {
     .option("--from <dir>", "a directory or s3://BUCKET/PREFIX; required except with --abort")
     .option("--at <time>", 'the last point up to this time, in RFC 3339 or as "10m ago"; default: the newest')
     .addOption(new Option("--id <id>", "the point with this id, from backup list").conflicts("at"))
-    .option("--source-cluster <id>", "whose backup to use, if several clusters share the location")
-    .addOption(
-      new Option("--key <key>", "roll back only this key; it is deleted if it did not exist then").conflicts(
-        NOT_WITH_KEY,
-      ),
-    )
-    .option("--base64", "--key is in base64")
-    .option("--prefix <prefix>", "only keys and sequences with this prefix")
-    .option("--to-prefix <prefix>", "replace --prefix with this in the restored keys")
-    .addOption(new Option("--keyspace <name>", "only this etcd keyspace").conflicts(["prefix", "sequenceMargin"]))
-    .option("--as <name>", "restore --keyspace under this name")
-    .option("--owner <text>", "who manages the restored --keyspace")
+    .option("--source-cluster <id>", "whose backup to use, if several clusters share the location");
+  withScopeFlags(command)
     .option("--replace", "make a target that has data equal to the backup; later writes are lost")
     .addOption(
-      new Option("--if-absent", "add only what --key or --prefix lacks; later writes stay").conflicts("replace"),
+      new Option("--if-absent", "add only what --key, --prefix or --all lacks; later writes stay").conflicts("replace"),
     )
     .addOption(
       new Option("--allow-auth-off", "restore a keyspace even if that turns its authentication off").conflicts(

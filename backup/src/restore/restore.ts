@@ -100,8 +100,12 @@ async function planFrom(
     warnings.push(message);
   }
   if (scope.kind === "key" && !(await checkPrefixKeys(request, source))) {
-    const effect = target.conflict === undefined ? "and does not exist now: check its spelling" : "and exists now";
-    warnings.push(`key ${quoteKey(fromLatin1(scope.key))} did not exist at restore point ${point.id}, ${effect}`);
+    const problem = `key ${quoteKey(fromLatin1(scope.key))} did not exist at restore point ${point.id}`;
+    if (target.conflict === undefined) {
+      const message = `${problem}, and does not exist now: check its spelling, or find a point with rheactl backup history KEY`;
+      throw new RheaError("NOT_FOUND", [message, ...warnings].join("; "));
+    }
+    warnings.push(`${problem}, and exists now`);
   }
   const keyspaces = await planKeyspaces({ dependencies, request, source, target, nowMs, warnings });
   const hasLiveLocks = hasPoint && (scope.kind === "prefix" || target.conflict !== undefined);

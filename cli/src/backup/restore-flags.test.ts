@@ -2,12 +2,9 @@ import assert from "node:assert/strict";
 import { requestOf } from "./restore-flags.js";
 
 describe("the flags of restore", () => {
-  it("take a prefix as UTF-8, and an empty one as a prefix", () => {
-    assert.deepEqual(requestOf({ from: "b", prefix: "", toPrefix: "é" }).scope, {
-      kind: "prefix",
-      from: "",
-      to: "\xc3\xa9",
-    });
+  it("take a prefix as UTF-8, and mean the empty one only with --all or --strip-prefix", () => {
+    assert.deepEqual(requestOf({ all: true, toPrefix: "é" }).scope, { kind: "prefix", from: "", to: "\xc3\xa9" });
+    assert.deepEqual(requestOf({ prefix: "a", stripPrefix: true }).scope, { kind: "prefix", from: "a", to: "" });
   });
 
   it("take a binary key in base64, and replace it unless told otherwise", () => {
@@ -19,11 +16,19 @@ describe("the flags of restore", () => {
   for (const [flags, message] of [
     [{ toPrefix: "a" }, /--to-prefix needs --prefix/],
     [{ as: "a" }, /need --keyspace/],
-    [{ keyspace: "a", ifAbsent: true }, /--if-absent needs --key or --prefix/],
-    [{ key: "" }, /--key has 0 bytes/],
+    [{ keyspace: "a", ifAbsent: true }, /--if-absent needs --key, --prefix or --all/],
+    [{ all: true, stripPrefix: true }, /--strip-prefix needs --prefix/],
+    [{ prefix: "" }, /--prefix is empty: .*--all/],
+    [{ prefix: "a", toPrefix: "" }, /--to-prefix is empty: .*--strip-prefix/],
+    [{ key: "" }, /--key is empty/],
+    [{ id: "" }, /--id is empty/],
+    [{ at: "" }, /--at is empty/],
+    [{ from: "" }, /--from is empty/],
+    [{ keyspace: "a", owner: "" }, /--owner is empty/],
+    [{ sequenceMargin: "" }, /--sequence-margin is empty/],
     [{ key: "!", base64: true }, /--key is not base64/],
     [{ prefix: "a", base64: true }, /--base64 needs --key/],
-    [{ keyspace: "" }, /cannot name a keyspace/],
+    [{ keyspace: "A" }, /cannot name a keyspace/],
     [{ revisionMargin: "-1" }, /--revision-margin/],
     [{ sequenceMargin: "2e15" }, /--sequence-margin/],
   ] as const)

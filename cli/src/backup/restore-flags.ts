@@ -16,7 +16,9 @@ export interface RestoreFlags extends RepositoryFlags {
   readonly key?: string;
   readonly base64?: boolean;
   readonly prefix?: string;
+  readonly all?: boolean;
   readonly toPrefix?: string;
+  readonly stripPrefix?: boolean;
   readonly keyspace?: string;
   readonly as?: string;
   readonly owner?: string;
@@ -50,6 +52,20 @@ function refuse(message: string): never {
   throw new RheaError("INVALID_ARGUMENT", message);
 }
 
+const EMPTY_VALUE_ADVICE: Readonly<Record<string, string>> = {
+  prefix: "give a prefix, or use --all for all native keys",
+  toPrefix: "give a prefix, or use --strip-prefix to restore the keys without one",
+};
+
+/** An empty value is usually an unset variable, and would select other keys or another point than was meant. */
+function refuseEmptyValues(flags: RestoreFlags): void {
+  for (const [name, value] of Object.entries(flags)) {
+    if (value !== "") continue;
+    const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+    refuse(`--${flag} is empty: ${EMPTY_VALUE_ADVICE[name] ?? "give it a value"}`);
+  }
+}
+
 function keyOf(text: string, isBase64: boolean): string {
   const key = isBase64 ? decodeBase64(text, "--key") : Buffer.from(text);
   if (key.length > 0 && key.length <= LIMITS.keyBytes) return toLatin1(key);
@@ -57,12 +73,14 @@ function keyOf(text: string, isBase64: boolean): string {
 }
 
 function scopeOf(flags: RestoreFlags): RestoreScope {
-  const { key, base64 = false, prefix, toPrefix, keyspace, as, owner, ifAbsent, skipIfRestored } = flags;
+  const { key, base64 = false, keyspace, as, owner, ifAbsent, skipIfRestored } = flags;
   if (key !== undefined) return { kind: "key", key: keyOf(key, base64) };
   if (base64) refuse("--base64 needs --key");
-  if (prefix === undefined && toPrefix !== undefined) refuse("--to-prefix needs --prefix");
-  if (prefix === undefined && ifAbsent === true)
-    refuse('--if-absent needs --key or --prefix; --prefix "" is all keys outside keyspaces');
+  if (flags.prefix === undefined && flags.stripPrefix === true) refuse("--strip-prefix needs --prefix");
+  const prefix = flags.all === true ? "" : flags.prefix;
+  const toPrefix = flags.stripPrefix === true ? "" : flags.toPrefix;
+  if (prefix === undefined && toPrefix !== undefined) refuse("--to-prefix needs --prefix or --all");
+  if (prefix === undefined && ifAbsent === true) refuse("--if-absent needs --key, --prefix or --all");
   if (keyspace === undefined && (as ?? owner) !== undefined) refuse("--as and --owner need --keyspace");
   if (prefix !== undefined)
     return { kind: "prefix", from: toLatin1(Buffer.from(prefix)), to: toLatin1(Buffer.from(toPrefix ?? prefix)) };
@@ -84,6 +102,7 @@ export function bootstrapOf(flags: RestoreFlags): Omit<BootstrapRequest, "select
 
 /** Leaves out `--at`, which is checked against the repository. Throws INVALID_ARGUMENT. */
 export function requestOf(flags: RestoreFlags): RestoreRequest {
+  refuseEmptyValues(flags);
   // Whoever names one key means to overwrite it.
   const replaces = flags.replace === true || flags.key !== undefined;
   return {

@@ -8,6 +8,7 @@ const count = (value: number): string => value.toLocaleString("en-US");
 export function scopeText(scope: RestoreScope): string {
   if (scope.kind === "cluster") return "the whole cluster";
   if (scope.kind === "key") return `key "${keyText(fromLatin1(scope.key))}"`;
+  if (scope.from + scope.to === "") return "all native keys";
   const name = (text: string): string => (scope.kind === "prefix" ? `"${keyText(fromLatin1(text))}"` : text);
   return `${scope.kind} ${name(scope.from)}${scope.to === scope.from ? "" : ` as ${name(scope.to)}`}`;
 }

@@ -56,12 +56,17 @@ async function reset({ dataDir, yes }: Options, { commands }: Installation): Pro
     process.stdout.write("nothing was deleted\n");
     return;
   }
-  const existed = await resetLocalCluster(dataDir, (line) => process.stdout.write(`${line}\n`), commands);
-  process.stdout.write(existed ? `deleted ${dataDir}\n` : `there is no ${dataDir}\n`);
+  const outcome = await resetLocalCluster(dataDir, (line) => process.stdout.write(`${line}\n`), commands);
+  const lines = {
+    absent: `there is no ${dataDir}`,
+    deleted: `deleted ${dataDir}`,
+    "others-kept": `deleted the cluster in ${dataDir}; the other files there are kept`,
+  };
+  process.stdout.write(`${lines[outcome]}\n`);
 }
 
 function confirmDeletion(dataDir: string): Promise<boolean> {
   if (!process.stdin.isTTY)
     throw new RheaError("INVALID_ARGUMENT", "--reset asks for confirmation; without a terminal, pass --yes");
-  return confirm(`Stop the cluster and delete all data in ${dataDir}? [y/N] `, process.stdin, process.stdout);
+  return confirm(`Stop the cluster and delete its data in ${dataDir}? [y/N] `, process.stdin, process.stdout);
 }

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { createSourceReader } from "./cluster-source.js";
+import { defaultClusterFile } from "./default-file.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { startLocalCluster } from "./local-cluster.js";
 import { lockDataDir, lockHolder } from "./lock.js";
@@ -119,6 +120,36 @@ describe("data directory", () => {
       /not a cluster's data directory/,
     );
     assert.deepEqual(readdirSync(at()), ["precious"]);
+  });
+
+  function write(...files: string[]): void {
+    for (const file of files) {
+      mkdirSync(dirname(join(layout.root, file)), { recursive: true });
+      writeFileSync(join(layout.root, file), "");
+    }
+  }
+  const CLUSTER_FILES = ["stores/demo-store-0/data/CURRENT", "logs/demo-pd-0.log.1", "operator/jobs/backup/key"];
+
+  it("is deleted by a reset if it has only the cluster's files", async () => {
+    defaultClusterFile({ dataDir: layout.root });
+    await writeState(layout, STATE);
+    write(...CLUSTER_FILES);
+    assert.equal(await resetLocalCluster(layout.root, () => undefined), "deleted");
+    assert.deepEqual(readdirSync(at()), []);
+  });
+
+  it("keeps its user's files in a reset, also in the cluster's folders", async () => {
+    const own = ["a.csv", "logs/app.log", "operator/config/a.yaml", "rheacluster.yaml", "stores/demo-store-0.bak/a"];
+    await writeState(layout, STATE);
+    write(...CLUSTER_FILES, ...own);
+    assert.equal(await resetLocalCluster(layout.root, () => undefined), "others-kept");
+    const left = readdirSync(layout.root, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+    assert.deepEqual(left.map(({ parentPath, name }) => relative(layout.root, join(parentPath, name))).sort(), own);
+  });
+
+  it("is not begun where the cluster would overwrite a file", async () => {
+    write("cluster.json");
+    await assert.rejects(startFrom(CLUSTER), { code: "INVALID_ARGUMENT", message: /needs the name .*cluster\.json/ });
   });
 });
 

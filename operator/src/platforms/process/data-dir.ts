@@ -12,7 +12,7 @@ export function refuseLostState(layout: Layout): void {
   throw new RheaError(
     "CORRUPTION",
     `${stateFile} is missing, but ${root} has ${left.join(" and ")} of a cluster: restore that file, an older copy will do; ` +
-      `or delete ${root} to start over, after rheactl offline data export (docs/operating/recovery.md) has saved what its stores hold`,
+      "or start over in another --data-dir, where rheactl offline data export (docs/operating/recovery.md) can bring what its stores hold",
     { details: { file: stateFile } },
   );
 }

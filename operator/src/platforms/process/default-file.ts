@@ -5,9 +5,8 @@ import { API_VERSION, type RheaCluster } from "../../api/index.js";
 import { refuseLostState, requireCluster, requireUsablePath } from "./data-dir.js";
 import { layoutOf } from "./layout.js";
 import type { LocalClusterOptions } from "./local-options.js";
+import { SPEC_HEADER } from "./own-files.js";
 import { readState } from "./state-file.js";
-
-const HEADER = "# The cluster of this data directory. While rhea runs, changes apply on save: try stores.replicas 5.\n";
 
 const BUILT_IN: RheaCluster = {
   metadata: { name: "demo" },
@@ -39,6 +38,6 @@ export function defaultClusterFile(
   if (state === undefined) refuseLostState(layout);
   mkdirSync(layout.root, { recursive: true });
   const cluster = { apiVersion: API_VERSION, kind: "RheaCluster", ...(state?.accepted ?? BUILT_IN) };
-  writeFileSync(layout.specFile, HEADER + stringify(cluster), { flush: true });
+  writeFileSync(layout.specFile, SPEC_HEADER + stringify(cluster), { flush: true });
   return layout.specFile;
 }

@@ -12,6 +12,7 @@ import type { SourceReader } from "./cluster-source.js";
 import { startCommand } from "./command-names.js";
 import { refuseLostState } from "./data-dir.js";
 import { adoptOrphanedDirectories } from "./orphaned-directories.js";
+import { refuseTakenPaths } from "./own-files.js";
 import type { Layout } from "./layout.js";
 import type { LocalClusterOptions } from "./local-options.js";
 import { countProcesses } from "./maintenance.js";
@@ -27,7 +28,10 @@ export async function initialState(
   options: LocalClusterOptions,
 ): Promise<OperatorState> {
   const before = readState(layout);
-  if (before === undefined) refuseLostState(layout);
+  if (before === undefined) {
+    refuseLostState(layout);
+    refuseTakenPaths(layout, nameOf(first));
+  }
   const state =
     before === undefined
       ? resolveRelocation(layout, newState(nameOf(first), first, idFor(first)), undefined, nodeRng)

@@ -52,7 +52,11 @@ describe("local cluster", () => {
     });
     const reconcile = () => cluster.until("a reconcile", 60_000, () => true);
     const layout = layoutOf(at("data"));
-    const [log, audit, large] = [layout.logFile("a"), layout.auditFile("a"), Buffer.alloc(17 << 20, "line\n")];
+    const [log, audit, large] = [
+      layout.logFile("demo-store-9"),
+      layout.auditFile("demo-store-9"),
+      Buffer.alloc(17 << 20, "line\n"),
+    ];
     mkdirSync(`${log}.1`, { recursive: true });
     writeFileSync(audit, large);
     const file = openSync(log, "a");

@@ -26,6 +26,7 @@ import type { LocalClusterOptions } from "./local-options.js";
 import { describeCluster, withPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, type DataDirLock } from "./lock.js";
 import { rotateLogs } from "./log-rotation.js";
+import { ownLogs } from "./own-files.js";
 import { BUILT_PROGRAMS } from "./platform-options.js";
 import { reportWriter, type OperatorReport } from "./operator-report.js";
 import { Platform } from "./platform.js";
@@ -258,7 +259,7 @@ class Operator implements LocalCluster {
   /** A failure, such as a full disk, is reported once and must not stop the reconcile. */
   async #rotateLogs(): Promise<void> {
     try {
-      await rotateLogs(this.#layout.logsDir);
+      await rotateLogs(ownLogs(this.#layout, this.#platform.state.name));
       this.#isRotationFailing = false;
     } catch (error) {
       if (!this.#isRotationFailing) this.#emit(`warning: a log cannot be rotated: ${RheaError.from(error).message}`);

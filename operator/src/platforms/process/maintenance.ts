@@ -4,7 +4,7 @@
  * `--status` takes no lock and writes nothing. `--stop` ends the operator first, which would otherwise restart the
  * processes, and then takes the lock to stop any that are left. `--reset` deletes only after that.
  */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { resolveLocalCluster } from "../../api/index.js";
@@ -16,6 +16,7 @@ import { layoutOf, type Layout } from "./layout.js";
 import { describeCluster, withPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, lockHolder, type DataDirLock } from "./lock.js";
 import { readReport, type OperatorReport } from "./operator-report.js";
+import { deleteOwnFiles } from "./own-files.js";
 import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
 import { Platform } from "./platform.js";
 import { isRunning } from "./process-identity.js";
@@ -147,7 +148,7 @@ function lockUnlessFull(layout: Layout): DataDirLock | undefined {
 }
 
 /**
- * Stops a cluster and deletes its data directory. Returns false if there is none.
+ * Stops a cluster and deletes its files. `others-kept`: the directory stays, because it has other files too.
  *
  * @throws {RheaError} INVALID_ARGUMENT for a directory that is not a cluster's: it is not deleted
  */
@@ -155,16 +156,16 @@ export async function resetLocalCluster(
   dataDir: string,
   onEvent: (line: string) => void,
   commands?: CommandNames,
-): Promise<boolean> {
+): Promise<"absent" | "deleted" | "others-kept"> {
   const layout = layoutOf(dataDir, commands);
-  if (!existsSync(layout.root)) return false;
-  if (!existsSync(layout.stateFile)) {
+  if (!existsSync(layout.root)) return "absent";
+  const state = readState(layout);
+  if (state === undefined) {
     throw new RheaError(
       "INVALID_ARGUMENT",
       `${layout.root} has no ${layout.stateFile}: it is not a cluster's data directory`,
     );
   }
   await stopLocalCluster(dataDir, onEvent, commands);
-  rmSync(layout.root, { recursive: true, force: true });
-  return true;
+  return deleteOwnFiles(layout, state.name) ? "others-kept" : "deleted";
 }

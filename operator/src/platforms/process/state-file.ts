@@ -5,7 +5,6 @@ import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { DataRef } from "@rhea/resources/data";
 import type { RheaBackupStatus, RheaCluster } from "../../api/index.js";
-import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { ProcessIdentity } from "./process-identity.js";
 
@@ -164,9 +163,9 @@ function isEntry(entry: Partial<PdEntry> | null): boolean {
   );
 }
 
-function corrupt({ stateFile: file, root, commands }: Layout, what: string, cause?: unknown): RheaError {
-  const reset = startCommand(commands, "--reset", "--data-dir", root);
-  const advice = `restore it; to start over, save the data with rheactl offline data export, then ${reset}`;
+function corrupt({ stateFile: file }: Layout, what: string, cause?: unknown): RheaError {
+  const advice =
+    "restore it; to start over, save the data with rheactl offline data export, and choose another --data-dir";
   return new RheaError("CORRUPTION", `${file} ${what}: ${advice}`, { details: { file }, cause });
 }
 

@@ -33,6 +33,7 @@ export type { KeyCounts } from "./restore/keys.js";
 export { previewRestore, type KeyChanges, type RestorePreview } from "./restore/preview.js";
 export type { KeyspaceStep } from "./restore/keyspaces.js";
 export type { RestoreDependencies, RestoreRequest, RestoreScope } from "./restore/request.js";
+export { whileClaimed } from "./restore/claim.js";
 export { applyRestore, planRestore, recheckTarget, type RestorePlan } from "./restore/restore.js";
 export { memoryScratch } from "./restore/scratch.js";
 export { inspectTarget, isInUse, type RestoreTarget } from "./restore/target.js";

@@ -24,7 +24,7 @@ export interface Target {
   /** The client is served while the cluster is closed for a restore. */
   readonly forRestore?: boolean;
   /** As the client's option. */
-  readonly restoreId?: string;
+  readonly restoreEpoch?: number | undefined;
 }
 
 /** A terminal that a command has taken over. */

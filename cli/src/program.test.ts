@@ -445,6 +445,7 @@ describe("rheactl", () => {
       restore: { backup: "b1", since: 5, atBootstrap: false },
       restoredFrom: "",
       primaryCheck: 0,
+      restoreEpochs: [],
       config: { regionMaxKeys: 100, repair: "operator", replicas: null } as never,
     });
     const { out } = await rheactl(["cluster", "--set", "regionMaxKeys=100", "--set", "schedulingPaused=true"]);

@@ -119,7 +119,7 @@ async function waitReady(
 export function createClient(options: ConnectOptions, env: ClientEnvironment): RheaClient {
   const resolved = resolveOptions(options);
   const cluster = new KnownCluster(resolved.clusterId);
-  const pd = new PdClient(env, resolved.pd, cluster);
+  const pd = new PdClient(env, resolved.pd, cluster, resolved.restoreEpoch);
   const cached = new CachedStores(env.storeCache, cluster);
   const storeRoutes: StoreRoutes = new StoreRoutes({
     net: env.net,

@@ -58,10 +58,10 @@ export interface ConnectOptions {
    */
   readonly forRestore?: boolean | undefined;
   /**
-   * With `forRestore`: the name given to `admin.beginRestore`. Stores then answer SERVER_BUSY unless that restore is
-   * unfinished, so a tool that was suspended cannot overwrite later data.
+   * For restore tools: an epoch from `admin.newRestoreEpoch`. The client is then served only while that epoch's claim
+   * lasts, so a tool that was suspended cannot overwrite later data.
    */
-  readonly restoreId?: string | undefined;
+  readonly restoreEpoch?: number | undefined;
 }
 
 /** Options with every default filled in. */
@@ -74,7 +74,7 @@ export interface ClientOptions {
   readonly attemptTimeoutMs: number;
   readonly isBatching: boolean;
   readonly forRestore: boolean;
-  readonly restoreId: string | undefined;
+  readonly restoreEpoch: number | undefined;
   readonly maxMessageBytes: number;
   readonly maxInflightPerStore: number;
   readonly maxOutstanding: number;
@@ -142,8 +142,8 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
   if (pd.length + stores.length === 0) {
     throw new RheaError("INVALID_ARGUMENT", "options pd and stores: both are empty; at least one address is needed");
   }
-  if (options.restoreId !== undefined && (options.restoreId === "" || options.forRestore !== true)) {
-    throw new RheaError("INVALID_ARGUMENT", "option restoreId: expected a backup's name, together with forRestore");
+  if (options.restoreEpoch === 0) {
+    throw new RheaError("INVALID_ARGUMENT", "option restoreEpoch: expected an epoch from admin.newRestoreEpoch, not 0");
   }
   return Object.freeze({
     pd,
@@ -152,7 +152,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
     timeoutMs: integerOption(options.timeoutMs, "timeoutMs", 10_000, 1, 86_400_000),
     attemptTimeoutMs: integerOption(options.attemptTimeoutMs, "attemptTimeoutMs", 1_000, 10, 60_000),
     forRestore: options.forRestore ?? false,
-    restoreId: options.restoreId,
+    restoreEpoch: options.restoreEpoch,
     isBatching: options.batching ?? true,
     maxMessageBytes: integerOption(options.maxMessageBytes, "maxMessageBytes", 4 * 1024 * 1024, 1024, 8 * 1024 * 1024),
     maxInflightPerStore: integerOption(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),

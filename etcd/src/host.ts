@@ -151,6 +151,8 @@ export interface Host extends Omit<Environment, "disk"> {
   place(keyspace: string): Promise<boolean>;
   /** Whether a restore has closed the cluster. Only management calls are served then. */
   isRestoring?(): boolean;
+  /** Of the restores that may manage keyspaces. */
+  restoreEpochs?(): readonly number[];
   /** Whether it is closed because another cluster is the primary. */
   isFenced?(): boolean;
   /** Why PD wants reads to avoid this store, as in `StoreInfo.slowCause`; empty if it does not. */

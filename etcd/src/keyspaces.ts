@@ -7,6 +7,7 @@ import type { AdmissionController, Tenant } from "@rhea/common/admission";
 import {
   KEYSPACE_SETTINGS,
   KeyspaceMethods,
+  unknownRestoreError,
   keyspaceNameProblem,
   type KeyspaceInfoInit,
   type KeyspaceRoute,
@@ -142,6 +143,9 @@ export class Keyspaces implements Authenticator, RoutingContext {
 
   addService(server: RpcServer): void {
     server.unary(KeyspaceMethods.Manage, async (request) => {
+      const { restoreEpoch } = request;
+      if (restoreEpoch !== 0 && this.host.restoreEpochs?.().includes(restoreEpoch) !== true)
+        throw unknownRestoreError(this.host.storeId, restoreEpoch);
       const info = await this.#management.manage(this.#ofThisCluster(request));
       return info.follows === null ? info : { ...info, hasRoute: this.routes?.has(info.name) };
     });

@@ -424,6 +424,7 @@ export interface ManageKeyspaceRequest {
   compactedRevision: number | null;
   keyCount: number | null;
   loadId: string | null;
+  restoreEpoch: number;
 }
 export interface ManageKeyspaceRequestInit {
   readonly clusterId?: number | undefined;
@@ -448,6 +449,7 @@ export interface ManageKeyspaceRequestInit {
   readonly compactedRevision?: number | null | undefined;
   readonly keyCount?: number | null | undefined;
   readonly loadId?: string | null | undefined;
+  readonly restoreEpoch?: number | undefined;
 }
 export declare const ManageKeyspaceRequest: MessageCodec<ManageKeyspaceRequest, ManageKeyspaceRequestInit>;
 export interface LocateKeyspaceRequest {
@@ -1630,6 +1632,7 @@ export interface ClientHello {
   clientId: Uint8Array;
   forRestore: boolean;
   restoreId: string;
+  restoreEpoch: number;
 }
 export interface ClientHelloInit {
   readonly protocolVersion?: number | undefined;
@@ -1637,6 +1640,7 @@ export interface ClientHelloInit {
   readonly clientId?: Uint8Array | undefined;
   readonly forRestore?: boolean | undefined;
   readonly restoreId?: string | undefined;
+  readonly restoreEpoch?: number | undefined;
 }
 export declare const ClientHello: MessageCodec<ClientHello, ClientHelloInit>;
 export interface ReadResult {
@@ -1947,6 +1951,7 @@ export interface ClusterInfoResponse {
   bootstrappedAt: number;
   awaitsStores: boolean;
   user: User | null;
+  restoreEpochs: number[];
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -1963,6 +1968,7 @@ export interface ClusterInfoResponseInit {
   readonly bootstrappedAt?: number | undefined;
   readonly awaitsStores?: boolean | undefined;
   readonly user?: UserInit | null | undefined;
+  readonly restoreEpochs?: readonly number[] | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
 export declare const PrimaryCheck: {
@@ -1990,6 +1996,7 @@ export interface SetRestoreRequest {
   generation: number;
   hasStandby: boolean | null;
   isDrill: boolean;
+  restoreEpoch: number;
 }
 export interface SetRestoreRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1999,6 +2006,7 @@ export interface SetRestoreRequestInit {
   readonly generation?: number | undefined;
   readonly hasStandby?: boolean | null | undefined;
   readonly isDrill?: boolean | undefined;
+  readonly restoreEpoch?: number | undefined;
 }
 export declare const SetRestoreRequest: MessageCodec<SetRestoreRequest, SetRestoreRequestInit>;
 export interface SetRestoreResponse {
@@ -2008,6 +2016,47 @@ export interface SetRestoreResponseInit {
   readonly timestampsEndMs?: number | undefined;
 }
 export declare const SetRestoreResponse: MessageCodec<SetRestoreResponse, SetRestoreResponseInit>;
+export interface RestoreClaim {
+  epoch: number;
+  start: Uint8Array;
+  end: Uint8Array;
+  endedAt: number;
+}
+export interface RestoreClaimInit {
+  readonly epoch?: number | undefined;
+  readonly start?: Uint8Array | undefined;
+  readonly end?: Uint8Array | undefined;
+  readonly endedAt?: number | undefined;
+}
+export declare const RestoreClaim: MessageCodec<RestoreClaim, RestoreClaimInit>;
+export declare const RestoreStep: {
+  readonly RESTORE_NEW_EPOCH: 0;
+  readonly RESTORE_CLAIM: 1;
+  readonly RESTORE_RELEASE: 2;
+};
+export type RestoreStep = (typeof RestoreStep)[keyof typeof RestoreStep];
+export interface ClaimRestoreRequest {
+  header: PdHeader | null;
+  step: RestoreStep;
+  epoch: number;
+  start: Uint8Array;
+  end: Uint8Array;
+}
+export interface ClaimRestoreRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly step?: RestoreStep | undefined;
+  readonly epoch?: number | undefined;
+  readonly start?: Uint8Array | undefined;
+  readonly end?: Uint8Array | undefined;
+}
+export declare const ClaimRestoreRequest: MessageCodec<ClaimRestoreRequest, ClaimRestoreRequestInit>;
+export interface ClaimRestoreResponse {
+  epoch: number;
+}
+export interface ClaimRestoreResponseInit {
+  readonly epoch?: number | undefined;
+}
+export declare const ClaimRestoreResponse: MessageCodec<ClaimRestoreResponse, ClaimRestoreResponseInit>;
 export interface PdLoss {
   since: number;
   evidence: string;
@@ -2228,10 +2277,12 @@ export declare const RevocationResponse: MessageCodec<RevocationResponse, Revoca
 export interface SetClusterConfigRequest {
   header: PdHeader | null;
   config: ClusterConfig | null;
+  restoreEpoch: number;
 }
 export interface SetClusterConfigRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
   readonly config?: ClusterConfigInit | null | undefined;
+  readonly restoreEpoch?: number | undefined;
 }
 export declare const SetClusterConfigRequest: MessageCodec<SetClusterConfigRequest, SetClusterConfigRequestInit>;
 export interface SetClusterConfigResponse {
@@ -2907,6 +2958,7 @@ export interface PdToStore {
   primaryCheck: PrimaryCheck;
   quotas: QuotaState | null;
   restoreId: string;
+  restoreEpochs: number[];
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -2923,6 +2975,7 @@ export interface PdToStoreInit {
   readonly primaryCheck?: PrimaryCheck | undefined;
   readonly quotas?: QuotaStateInit | null | undefined;
   readonly restoreId?: string | undefined;
+  readonly restoreEpochs?: readonly number[] | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -3368,6 +3421,7 @@ export interface PdBootstrapRecord {
   restoredFrom: string;
   gateGeneration: number;
   hasStandby: boolean;
+  restoreClaims: RestoreClaim[];
 }
 export interface PdBootstrapRecordInit {
   readonly clusterId?: number | undefined;
@@ -3377,6 +3431,7 @@ export interface PdBootstrapRecordInit {
   readonly restoredFrom?: string | undefined;
   readonly gateGeneration?: number | undefined;
   readonly hasStandby?: boolean | undefined;
+  readonly restoreClaims?: readonly RestoreClaimInit[] | undefined;
 }
 export declare const PdBootstrapRecord: MessageCodec<PdBootstrapRecord, PdBootstrapRecordInit>;
 export interface PdIdWindow {

@@ -750,6 +750,7 @@ function readManageKeyspaceRequest(r) {
   let $compactedRevision = null;
   let $keyCount = null;
   let $loadId = null;
+  let $restoreEpoch = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -775,12 +776,13 @@ function readManageKeyspaceRequest(r) {
       case 264: $compactedRevision = r.uint64(); break;
       case 272: $keyCount = r.uint64(); break;
       case 282: $loadId = r.stringVerify(); break;
+      case 288: $restoreEpoch = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId };
+  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId, restoreEpoch: $restoreEpoch };
 }
-function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId }, w = new Writer()) {
+function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId, restoreEpoch: $restoreEpoch }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($name != null && $name !== "") w.uint32(18).string($name);
   if ($action != null && $action !== 0) w.uint32(24).int32($action);
@@ -803,6 +805,7 @@ function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action
   if ($compactedRevision != null) w.uint32(264).uint64($compactedRevision);
   if ($keyCount != null) w.uint32(272).uint64($keyCount);
   if ($loadId != null) w.uint32(282).string($loadId);
+  if ($restoreEpoch != null && $restoreEpoch !== 0) w.uint32(288).uint64($restoreEpoch);
   return w;
 }
 export const ManageKeyspaceRequest = { encode: writeManageKeyspaceRequest, decode: (bytes) => readManageKeyspaceRequest(readerOf(bytes)) };
@@ -2885,6 +2888,7 @@ function readClientHello(r) {
   let $clientId = NO_BYTES;
   let $forRestore = false;
   let $restoreId = "";
+  let $restoreEpoch = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2893,17 +2897,19 @@ function readClientHello(r) {
       case 26: $clientId = r.bytes(); break;
       case 32: $forRestore = r.bool(); break;
       case 42: $restoreId = r.stringVerify(); break;
+      case 48: $restoreEpoch = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore, restoreId: $restoreId };
+  return { protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore, restoreId: $restoreId, restoreEpoch: $restoreEpoch };
 }
-function writeClientHello({ protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore, restoreId: $restoreId }, w = new Writer()) {
+function writeClientHello({ protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore, restoreId: $restoreId, restoreEpoch: $restoreEpoch }, w = new Writer()) {
   if ($protocolVersion != null && $protocolVersion !== 0) w.uint32(8).uint32($protocolVersion);
   if ($clusterId != null && $clusterId !== 0) w.uint32(16).uint64($clusterId);
   if ($clientId != null && $clientId.length > 0) w.uint32(26).bytes($clientId);
   if ($forRestore != null && $forRestore !== false) w.uint32(32).bool($forRestore);
   if ($restoreId != null && $restoreId !== "") w.uint32(42).string($restoreId);
+  if ($restoreEpoch != null && $restoreEpoch !== 0) w.uint32(48).uint64($restoreEpoch);
   return w;
 }
 export const ClientHello = { encode: writeClientHello, decode: (bytes) => readClientHello(readerOf(bytes)) };
@@ -3503,6 +3509,7 @@ function readClusterInfoResponse(r) {
   let $bootstrappedAt = 0;
   let $awaitsStores = false;
   let $user = null;
+  let $restoreEpochs = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3520,12 +3527,14 @@ function readClusterInfoResponse(r) {
       case 184: $bootstrappedAt = r.uint64(); break;
       case 192: $awaitsStores = r.bool(); break;
       case 202: { const end = r.enter(); $user = readUser(r); r.leave(end); break; }
+      case 320: $restoreEpochs.push(r.uint64()); break;
+      case 322: { const end = r.enter(); while (r.pos < r.len) $restoreEpochs.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt, awaitsStores: $awaitsStores, user: $user };
+  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt, awaitsStores: $awaitsStores, user: $user, restoreEpochs: $restoreEpochs };
 }
-function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt, awaitsStores: $awaitsStores, user: $user }, w = new Writer()) {
+function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom, primaryCheck: $primaryCheck, bootstrappedAt: $bootstrappedAt, awaitsStores: $awaitsStores, user: $user, restoreEpochs: $restoreEpochs }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bootstrapped != null && $bootstrapped !== false) w.uint32(16).bool($bootstrapped);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(24).uint32($featureLevel);
@@ -3540,6 +3549,7 @@ function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootst
   if ($bootstrappedAt != null && $bootstrappedAt !== 0) w.uint32(184).uint64($bootstrappedAt);
   if ($awaitsStores != null && $awaitsStores !== false) w.uint32(192).bool($awaitsStores);
   if ($user != null) writeUser($user, w.uint32(202).fork()).ldelim();
+  if ($restoreEpochs != null && $restoreEpochs.length > 0) { w.uint32(322).fork(); for (const v of $restoreEpochs) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (bytes) => readClusterInfoResponse(readerOf(bytes)) };
@@ -3577,6 +3587,7 @@ function readSetRestoreRequest(r) {
   let $generation = 0;
   let $hasStandby = null;
   let $isDrill = false;
+  let $restoreEpoch = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3587,12 +3598,13 @@ function readSetRestoreRequest(r) {
       case 40: $generation = r.uint64(); break;
       case 48: $hasStandby = r.bool(); break;
       case 56: $isDrill = r.bool(); break;
+      case 64: $restoreEpoch = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, backup: $backup, end: $end, force: $force, generation: $generation, hasStandby: $hasStandby, isDrill: $isDrill };
+  return { header: $header, backup: $backup, end: $end, force: $force, generation: $generation, hasStandby: $hasStandby, isDrill: $isDrill, restoreEpoch: $restoreEpoch };
 }
-function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, force: $force, generation: $generation, hasStandby: $hasStandby, isDrill: $isDrill }, w = new Writer()) {
+function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, force: $force, generation: $generation, hasStandby: $hasStandby, isDrill: $isDrill, restoreEpoch: $restoreEpoch }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($backup != null && $backup !== "") w.uint32(18).string($backup);
   if ($end != null && $end !== false) w.uint32(24).bool($end);
@@ -3600,6 +3612,7 @@ function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, f
   if ($generation != null && $generation !== 0) w.uint32(40).uint64($generation);
   if ($hasStandby != null) w.uint32(48).bool($hasStandby);
   if ($isDrill != null && $isDrill !== false) w.uint32(56).bool($isDrill);
+  if ($restoreEpoch != null && $restoreEpoch !== 0) w.uint32(64).uint64($restoreEpoch);
   return w;
 }
 export const SetRestoreRequest = { encode: writeSetRestoreRequest, decode: (bytes) => readSetRestoreRequest(readerOf(bytes)) };
@@ -3620,6 +3633,80 @@ function writeSetRestoreResponse({ timestampsEndMs: $timestampsEndMs }, w = new 
   return w;
 }
 export const SetRestoreResponse = { encode: writeSetRestoreResponse, decode: (bytes) => readSetRestoreResponse(readerOf(bytes)) };
+
+function readRestoreClaim(r) {
+  let $epoch = 0;
+  let $start = NO_BYTES;
+  let $end = NO_BYTES;
+  let $endedAt = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $epoch = r.uint64(); break;
+      case 18: $start = r.bytes(); break;
+      case 26: $end = r.bytes(); break;
+      case 32: $endedAt = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { epoch: $epoch, start: $start, end: $end, endedAt: $endedAt };
+}
+function writeRestoreClaim({ epoch: $epoch, start: $start, end: $end, endedAt: $endedAt }, w = new Writer()) {
+  if ($epoch != null && $epoch !== 0) w.uint32(8).uint64($epoch);
+  if ($start != null && $start.length > 0) w.uint32(18).bytes($start);
+  if ($end != null && $end.length > 0) w.uint32(26).bytes($end);
+  if ($endedAt != null && $endedAt !== 0) w.uint32(32).uint64($endedAt);
+  return w;
+}
+export const RestoreClaim = { encode: writeRestoreClaim, decode: (bytes) => readRestoreClaim(readerOf(bytes)) };
+
+export const RestoreStep = {"RESTORE_NEW_EPOCH":0,"RESTORE_CLAIM":1,"RESTORE_RELEASE":2};
+
+function readClaimRestoreRequest(r) {
+  let $header = null;
+  let $step = 0;
+  let $epoch = 0;
+  let $start = NO_BYTES;
+  let $end = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 16: $step = r.int32(); break;
+      case 24: $epoch = r.uint64(); break;
+      case 34: $start = r.bytes(); break;
+      case 42: $end = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, step: $step, epoch: $epoch, start: $start, end: $end };
+}
+function writeClaimRestoreRequest({ header: $header, step: $step, epoch: $epoch, start: $start, end: $end }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($step != null && $step !== 0) w.uint32(16).int32($step);
+  if ($epoch != null && $epoch !== 0) w.uint32(24).uint64($epoch);
+  if ($start != null && $start.length > 0) w.uint32(34).bytes($start);
+  if ($end != null && $end.length > 0) w.uint32(42).bytes($end);
+  return w;
+}
+export const ClaimRestoreRequest = { encode: writeClaimRestoreRequest, decode: (bytes) => readClaimRestoreRequest(readerOf(bytes)) };
+
+function readClaimRestoreResponse(r) {
+  let $epoch = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $epoch = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { epoch: $epoch };
+}
+function writeClaimRestoreResponse({ epoch: $epoch }, w = new Writer()) {
+  if ($epoch != null && $epoch !== 0) w.uint32(8).uint64($epoch);
+  return w;
+}
+export const ClaimRestoreResponse = { encode: writeClaimRestoreResponse, decode: (bytes) => readClaimRestoreResponse(readerOf(bytes)) };
 
 function readPdLoss(r) {
   let $since = 0;
@@ -4047,19 +4134,22 @@ export const RevocationResponse = { encode: writeRevocationResponse, decode: (by
 function readSetClusterConfigRequest(r) {
   let $header = null;
   let $config = null;
+  let $restoreEpoch = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
       case 18: { const end = r.enter(); $config = readClusterConfig(r); r.leave(end); break; }
+      case 24: $restoreEpoch = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, config: $config };
+  return { header: $header, config: $config, restoreEpoch: $restoreEpoch };
 }
-function writeSetClusterConfigRequest({ header: $header, config: $config }, w = new Writer()) {
+function writeSetClusterConfigRequest({ header: $header, config: $config, restoreEpoch: $restoreEpoch }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($config != null) writeClusterConfig($config, w.uint32(18).fork()).ldelim();
+  if ($restoreEpoch != null && $restoreEpoch !== 0) w.uint32(24).uint64($restoreEpoch);
   return w;
 }
 export const SetClusterConfigRequest = { encode: writeSetClusterConfigRequest, decode: (bytes) => readSetClusterConfigRequest(readerOf(bytes)) };
@@ -5384,6 +5474,7 @@ function readPdToStore(r) {
   let $primaryCheck = 0;
   let $quotas = null;
   let $restoreId = "";
+  let $restoreEpochs = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -5401,12 +5492,14 @@ function readPdToStore(r) {
       case 256: $primaryCheck = r.int32(); break;
       case 266: { const end = r.enter(); $quotas = readQuotaState(r); r.leave(end); break; }
       case 274: $restoreId = r.stringVerify(); break;
+      case 320: $restoreEpochs.push(r.uint64()); break;
+      case 322: { const end = r.enter(); while (r.pos < r.len) $restoreEpochs.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas, restoreId: $restoreId };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas, restoreId: $restoreId, restoreEpochs: $restoreEpochs };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas, restoreId: $restoreId }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause, primaryCheck: $primaryCheck, quotas: $quotas, restoreId: $restoreId, restoreEpochs: $restoreEpochs }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -5421,6 +5514,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($primaryCheck != null && $primaryCheck !== 0) w.uint32(256).int32($primaryCheck);
   if ($quotas != null) writeQuotaState($quotas, w.uint32(266).fork()).ldelim();
   if ($restoreId != null && $restoreId !== "") w.uint32(274).string($restoreId);
+  if ($restoreEpochs != null && $restoreEpochs.length > 0) { w.uint32(322).fork(); for (const v of $restoreEpochs) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };
@@ -6270,6 +6364,7 @@ function readPdBootstrapRecord(r) {
   let $restoredFrom = "";
   let $gateGeneration = 0;
   let $hasStandby = false;
+  let $restoreClaims = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -6280,12 +6375,13 @@ function readPdBootstrapRecord(r) {
       case 42: $restoredFrom = r.stringVerify(); break;
       case 48: $gateGeneration = r.uint64(); break;
       case 56: $hasStandby = r.bool(); break;
+      case 66: { const end = r.enter(); $restoreClaims.push(readRestoreClaim(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration, hasStandby: $hasStandby };
+  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration, hasStandby: $hasStandby, restoreClaims: $restoreClaims };
 }
-function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration, hasStandby: $hasStandby }, w = new Writer()) {
+function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom, gateGeneration: $gateGeneration, hasStandby: $hasStandby, restoreClaims: $restoreClaims }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($firstRegion != null) writeRegion($firstRegion, w.uint32(18).fork()).ldelim();
   if ($createdAt != null && $createdAt !== 0) w.uint32(24).uint64($createdAt);
@@ -6293,6 +6389,7 @@ function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegi
   if ($restoredFrom != null && $restoredFrom !== "") w.uint32(42).string($restoredFrom);
   if ($gateGeneration != null && $gateGeneration !== 0) w.uint32(48).uint64($gateGeneration);
   if ($hasStandby != null && $hasStandby !== false) w.uint32(56).bool($hasStandby);
+  if ($restoreClaims != null) for (let i = 0; i < $restoreClaims.length; i++) writeRestoreClaim($restoreClaims[i], w.uint32(66).fork()).ldelim();
   return w;
 }
 export const PdBootstrapRecord = { encode: writePdBootstrapRecord, decode: (bytes) => readPdBootstrapRecord(readerOf(bytes)) };

@@ -12,6 +12,8 @@ import { RheaError } from "@rhea/common";
  */
 export const FEATURE_LEVEL = 14;
 
+/** PD issues restore epochs, and stores refuse a superseded run. */
+export const RESTORE_EPOCH_LEVEL = 14;
 /** Every store answers at a placeholder route. */
 export const PLACEHOLDERS_LEVEL = 13;
 /** A lock's row has the length of its lease. */

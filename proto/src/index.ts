@@ -25,6 +25,7 @@ export {
 } from "./cluster-settings.js";
 export * from "./feature-level.js";
 export { groupsOf, type Grouping } from "./key-groups.js";
+export { supersededRestoreError, unknownRestoreError } from "./restore-epoch.js";
 export { rulesAt } from "./legacy/rules.js";
 export { TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "./tenant-weight.js";
 export {

@@ -24,6 +24,12 @@ function* commandsOf(rows: readonly MaterializedRow[]): Generator<readonly Mater
   }
 }
 
+/** A command has one TTL. */
+function* commandsByTtl(rows: readonly MaterializedRow[]): Generator<[number | undefined, readonly MaterializedRow[]]> {
+  for (const [ttlMs, group] of Map.groupBy(rows, (row) => row.ttlMs))
+    for (const part of commandsOf(group)) yield [ttlMs, part];
+}
+
 /**
  * A method resolves once its writes are sent, and throws if an earlier write has failed. Await each call before the
  * next.
@@ -42,32 +48,24 @@ export class KeyWriter {
   }
 
   async put(rows: readonly MaterializedRow[]): Promise<void> {
-    // A command has one TTL.
-    const byTtl = new Map<number | undefined, MaterializedRow[]>();
-    for (const row of rows) {
-      const group = byTtl.get(row.ttlMs);
-      if (group === undefined) byTtl.set(row.ttlMs, [row]);
-      else group.push(row);
-    }
-    for (const [ttlMs, group] of byTtl) {
-      for (const part of commandsOf(group)) {
-        const entries = part.map(({ key, value }) => ({ key: fromLatin1(key), value }));
-        const only = entries.length === 1 ? entries[0] : undefined;
-        const write = only
-          ? this.#client.put(only.key, only.value, { ttlMs })
-          : this.#client.putAll(entries, { ttlMs });
-        await this.#track(part, write);
-      }
+    for (const [ttlMs, part] of commandsByTtl(rows)) {
+      const entries = part.map(({ key, value }) => ({ key: fromLatin1(key), value }));
+      const only = entries.length === 1 ? entries[0] : undefined;
+      const write = only ? this.#client.put(only.key, only.value, { ttlMs }) : this.#client.putAll(entries, { ttlMs });
+      await this.#track(part, write);
     }
   }
 
   async putIfAbsent(rows: readonly MaterializedRow[]): Promise<void> {
-    for (const row of rows) {
-      const write = this.#client.putIfAbsent(fromLatin1(row.key), row.value, { ttlMs: row.ttlMs }).then((previous) => {
-        if (previous !== undefined) this.presentCount++;
-      });
-      await this.#track([row], write);
-    }
+    for (const [ttlMs, part] of commandsByTtl(rows)) await this.#track(part, this.#addAll(part, ttlMs));
+  }
+
+  /** Adds the rows together, or one by one if any of them exists. */
+  async #addAll(rows: readonly MaterializedRow[], ttlMs: number | undefined): Promise<void> {
+    const entries = rows.map(({ key, value }) => ({ key: fromLatin1(key), expect: undefined, update: value }));
+    if (entries.length > 1 && (await this.#client.compareAndPutAll(entries, { ttlMs }))) return;
+    const found = await Promise.all(entries.map(({ key, update }) => this.#client.putIfAbsent(key, update, { ttlMs })));
+    this.presentCount += found.filter((previous) => previous !== undefined).length;
   }
 
   async delete(rows: readonly MaterializedRow[]): Promise<void> {

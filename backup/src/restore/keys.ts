@@ -154,9 +154,11 @@ async function restorePart(
   options: Omit<CompareOptions, "onBatch">,
 ): Promise<KeyCounts> {
   const writer = new KeyWriter(dependencies.client);
+  // Only a whole cluster is closed, so elsewhere a client may write a key after the scan has found it absent.
+  const mayOverwrite = request.onConflict === "replace" || request.scope.kind === "cluster";
   const onBatch = async (batch: readonly KeyDifference[]): Promise<void> => {
     const puts = batch.filter(({ outcome }) => outcome !== "deleted").map(({ row }) => row);
-    await (request.onConflict === "if-absent" ? writer.putIfAbsent(puts) : writer.put(puts));
+    await (mayOverwrite ? writer.put(puts) : writer.putIfAbsent(puts));
     await writer.delete(batch.filter(({ outcome }) => outcome === "deleted").map(({ row }) => row));
   };
   const comparing = compareKeys(dependencies, request, source, { ...options, onBatch });

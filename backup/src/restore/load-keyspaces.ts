@@ -110,8 +110,6 @@ async function createAndFill(
 /** Looks up the keyspace that now has the step's name. Throws if the plan did not allow for losing its data. */
 async function describeExisting(dependencies: RestoreDependencies, step: KeyspaceStep) {
   const live = await dependencies.client.admin.keyspaces.describe(step.name);
-  // After the lookup, so that the ID that it has found is not of a keyspace that another run has finished.
-  await dependencies.requirePending?.();
   if (live === undefined) return undefined;
   // A killed run's creation can arrive after the plan was made. What a restore is loading is in a backup.
   if (live.state === KeyspaceState.KEYSPACE_LOADING && live.loadId !== null && live.replaced?.wasAuthEnabled !== true)

@@ -29,7 +29,7 @@ export interface RestoreRequest {
 
 export interface RestoreDependencies {
   readonly repository: Repository;
-  /** An administrator's. For a cluster restore it needs `forRestore`, and to apply that, `restoreId`. */
+  /** An administrator's. It needs `forRestore` for a whole cluster, and the target's `restoreEpoch` to apply a plan. */
   readonly client: RheaClient;
   readonly scratch: Scratch;
   /** Unix time. */
@@ -37,8 +37,6 @@ export interface RestoreDependencies {
   sleep(ms: number): Promise<void>;
   /** Announces a phase, and returns the function that reports its progress. */
   startPhase(label: string, unit: "bytes" | "count"): (done: number, total: number) => void;
-  /** Throws if another run has taken over. Stores do not check that for the calls that manage keyspaces. */
-  requirePending?(): Promise<void>;
 }
 
 export function prefixRange(prefix: string): KeyRange {
@@ -50,6 +48,11 @@ export function sourceRange(scope: RestoreScope): KeyRange {
   if (scope.kind === "cluster") return ALL_KEYS;
   if (scope.kind === "key") return { start: scope.key, end: `${scope.key}\0` };
   return scope.kind === "prefix" ? prefixRange(scope.from) : keyspaceRange(scope.from);
+}
+
+/** The keys that a scope writes. */
+export function targetRange(scope: RestoreScope): KeyRange {
+  return sourceRange("to" in scope ? { ...scope, from: scope.to } : scope);
 }
 
 export const targetPrefix = (scope: RestoreScope): string => (scope.kind === "prefix" ? scope.to : "");

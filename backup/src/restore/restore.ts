@@ -8,6 +8,7 @@ import { listChains } from "../repository/catalog.js";
 import { earliestTimeOf } from "../repository/data-order.js";
 import { resolvePoint } from "../repository/resolve.js";
 import { MAX_POINT_GAP_MS } from "../repository/restore-point.js";
+import { whileClaimed } from "./claim.js";
 import { compareReplicas } from "./compare-replicas.js";
 import { archivedSequences, marginsAfter, restoreCounters, type CounterPlan } from "./counters.js";
 import { restoreFormerRevisions } from "./former-revisions.js";
@@ -16,7 +17,6 @@ import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
 import { planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
 import { discardLoads, loadKeyspaces } from "./load-keyspaces.js";
 import { restoreLocks } from "./locks.js";
-import { requirePending, whilePending } from "./pending.js";
 import { preSplit } from "./pre-split.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 import { planSettings } from "./settings.js";
@@ -84,6 +84,8 @@ async function planFrom(
   let sequenceCount = 0;
   for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
   const warnings = [...source.warnings];
+  if (target.epoch === undefined)
+    warnings.push("this cluster is older than release 0.6.0, and cannot stop a stalled restore: end any other run first");
   if (newest.timeMs > nowMs + MAX_POINT_GAP_MS)
     warnings.push(
       `point ${newest.id} is dated in the future: this machine's clock is behind, or the backup's was ahead`,
@@ -156,17 +158,22 @@ interface Restored {
  * that nobody sees partial data.
  */
 export async function applyRestore(dependencies: RestoreDependencies, plan: RestorePlan): Promise<Restored> {
-  if (plan.request.scope.kind !== "cluster") return writeAll(dependencies, plan);
   const { admin } = dependencies.client;
+  const [{ scope }, { epoch }] = [plan.request, plan.target];
+  if (scope.kind !== "cluster") {
+    const restored = await whileClaimed(dependencies, { scope, epoch }, () => writeAll(dependencies, plan));
+    if (epoch !== undefined) await admin.releaseRestore(epoch);
+    return restored;
+  }
   const { id } = plan.source.chosen.point;
   const { revocations, ...config } = plan.config;
-  // First, so that a revoked administrator is refused before the cluster is closed.
-  if (revocations) await admin.setClusterConfig({ revocations });
-  await admin.beginRestore(id, { force: (plan.target.unfinished ?? id) !== id });
-  if (Object.keys(config).length > 0) await admin.setClusterConfig(config);
-  const check = async (): Promise<void> => requirePending(await admin.clusterInfo(), id);
-  const writing = writeAll({ ...dependencies, requirePending: check }, plan);
-  const restored = await whilePending(dependencies, id, writing);
+  const restored = await whileClaimed(dependencies, { scope, epoch }, async () => {
+    // First, so that a revoked administrator is refused before the cluster is closed.
+    if (revocations) await admin.setClusterConfig({ revocations });
+    await admin.beginRestore(id, { force: (plan.target.unfinished ?? id) !== id });
+    if (Object.keys(config).length > 0) await admin.setClusterConfig(config);
+    return writeAll(dependencies, plan);
+  });
   await admin.endRestore(id);
   return restored;
 }
@@ -202,5 +209,7 @@ async function writeAll(dependencies: RestoreDependencies, plan: RestorePlan): P
   for (const { info, revision } of loaded) await client.admin.keyspaces.open(info, revision);
   await restoreFormerRevisions(dependencies, plan);
   if (kind === "cluster") await write.locks();
+  if (request.onConflict === "refuse" && keys.kept > 0)
+    warnings.push(`clients have written ${keys.kept} keys during the restore, which keep those values`);
   return { keys, warnings };
 }

@@ -5,6 +5,7 @@ import {
   KeyspaceState,
   NOT_CHECKED,
   NOT_PRIMARY,
+  RESTORE_EPOCH_LEVEL,
   STANDBY_GATE,
   awaitsPrimaryCheck,
   type ClusterInfoResponse,
@@ -14,6 +15,8 @@ import { targetPrefix, type RestoreScope } from "./request.js";
 
 export interface RestoreTarget {
   readonly info: ClusterInfoResponse;
+  /** Taken before the data was inspected. Undefined for a cluster of release 0.5.0, which has no epochs. */
+  readonly epoch: number | undefined;
   /** Those within the scope, in any state. */
   readonly keyspaces: readonly KeyspaceInfo[];
   /** The point's id, if a cluster restore has begun and not finished. */
@@ -63,6 +66,9 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
 /** Throws if the cluster cannot take this restore, whatever its data. */
 export async function inspectTarget(client: RheaClient, scope: RestoreScope): Promise<RestoreTarget> {
   const { admin } = client;
+  const hasEpochs = (await admin.clusterInfo()).featureLevel >= RESTORE_EPOCH_LEVEL;
+  const epoch = hasEpochs ? await admin.newRestoreEpoch() : undefined;
+  // Again, because a restore that finishes before the epoch is issued does not supersede this one.
   const info = await admin.clusterInfo();
   if (info.restore?.backup === STANDBY_GATE)
     throw new RheaError("OPERATION_REFUSED", awaitsPrimaryCheck(info) ? NOT_CHECKED : NOT_PRIMARY);
@@ -71,9 +77,10 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
       "OPERATION_REFUSED",
       "the cluster is closed for a restore of the whole cluster: finish that first, or use --abort",
     );
-  return inspectData(client, scope, info).catch((cause: unknown) => {
+  const data = await inspectData(client, scope, info).catch((cause: unknown) => {
     throw withQuorumAdvice(cause);
   });
+  return { ...data, info, epoch };
 }
 
 /** Adds recovery advice to an error that a lost quorum would cause. */
@@ -84,7 +91,7 @@ function withQuorumAdvice(cause: unknown): RheaError {
   return new RheaError(error.code, `${error.message}; a restore needs a quorum in the target: ${advice}`, { cause });
 }
 
-async function inspectData(client: RheaClient, scope: RestoreScope, info: ClusterInfoResponse): Promise<RestoreTarget> {
+async function inspectData(client: RheaClient, scope: RestoreScope, info: ClusterInfoResponse) {
   const { admin } = client;
   const names = scope.kind === "cluster" ? await admin.keyspaces.names() : scope.kind === "keyspace" ? [scope.to] : [];
   const keyspaces: KeyspaceInfo[] = [];
@@ -94,5 +101,5 @@ async function inspectData(client: RheaClient, scope: RestoreScope, info: Cluste
   }
   const unfinished = info.restore?.backup === "" ? undefined : info.restore?.backup;
   const conflict = unfinished === undefined ? await findConflict(client, scope, keyspaces) : undefined;
-  return { info, keyspaces, unfinished, conflict };
+  return { keyspaces, unfinished, conflict };
 }

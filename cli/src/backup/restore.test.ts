@@ -21,14 +21,19 @@ async function restore(
   isTerminal: boolean,
   emptyScans = 0,
   more: (readonly [string, Buffer])[] = [],
+  scope = "--prefix a",
 ) {
   const values = new Map<string, Buffer>([["a-later", Buffer.from("1")], ...more]);
   const client = {
     ...fakeClient(values),
     scan: async () => (emptyScans-- > 0 ? [] : [...values]).map(([key, value]) => ({ key: Buffer.from(key), value })),
+    containsKey: async (key: Buffer) => values.has(String(key)),
     deleteAll: async (keys: Buffer[]) => keys.forEach((key) => values.delete(String(key))),
     admin: {
-      clusterInfo: async () => ({ clusterId: 7, bootstrappedAt: 1, featureLevel: FEATURE_LEVEL, restore: null }),
+      clusterInfo: async () => ({ clusterId: 7, bootstrappedAt: 1, featureLevel: FEATURE_LEVEL, restore: null, restoreEpochs: [5] }),
+      newRestoreEpoch: async () => 5,
+      claimRestore: async () => undefined,
+      releaseRestore: async () => undefined,
     },
   } as unknown as RheaClient;
   const targets: Target[] = [];
@@ -37,7 +42,7 @@ async function restore(
     return client;
   };
   const environment = { isTerminal, stdin: Readable.from([input]), connect };
-  const result = await rheactl(`restore --from ${FIXTURE} --at 2023-11-14T22:13:21Z --prefix a ${flags}`, environment);
+  const result = await rheactl(`restore --from ${FIXTURE} --at 2023-11-14T22:13:21Z ${scope} ${flags}`, environment);
   return { ...result, targets, keys: [...values.keys()] };
 }
 
@@ -52,6 +57,16 @@ describe("rheactl restore", () => {
   it("inspects the target with --timeout, and writes with five minutes and no load shedding", async () => {
     const [inspecting, writing] = (await restore("--replace --yes", "", false)).targets;
     assert.deepEqual([inspecting?.timeoutMs, writing?.timeoutMs, writing?.maxOutstanding], [10_000, 300_000, 1 << 20]);
+  });
+
+  it("writes with the epoch that it has taken", async () => {
+    assert.equal((await restore("--replace --yes", "", false)).targets.at(-1)?.restoreEpoch, 5);
+  });
+
+  it("fails for a key that is neither in the backup nor in the cluster", async () => {
+    const { code, err } = await restore("--yes", "", false, 0, [], "--key misspelt");
+    assert.match(err, /NOT_FOUND: key "misspelt" did not exist at .* check its spelling/);
+    assert.notEqual(code, 0);
   });
 
   it("changes nothing after any other answer", async () => {

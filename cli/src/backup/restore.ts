@@ -16,9 +16,11 @@ import {
   planRestore,
   previewRestore,
   recheckTarget,
+  whileClaimed,
 } from "@rhea/backup";
 import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
+import type { RheaClient } from "@rhea/client";
 import { RheaError, bytesText, fromLatin1 } from "@rhea/common";
 import { STANDBY_GATE, STARTED_EMPTY } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
@@ -90,7 +92,7 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
         return;
       }
       if (start === "empty") {
-        await openEmpty({ context, flags, progress, dependencies });
+        await openEmpty({ context, flags, progress, dependencies }, target);
         return;
       }
     }
@@ -125,18 +127,27 @@ async function confirm({ cli }: CommandContext, action: string): Promise<void> {
 }
 
 /** PD records the empty start, so that the operator can tell it from an aborted restore. */
-async function openEmpty({ context, flags, dependencies: { client } }: RestoreRun): Promise<void> {
+async function openEmpty(run: RestoreRun, target: RestoreTarget): Promise<void> {
+  const { context, flags } = run;
   if (flags.yes !== true) await confirm(context, "open the cluster empty");
-  await client.admin.beginRestore(STARTED_EMPTY);
-  await client.admin.endRestore(STARTED_EMPTY);
+  const { admin } = await markStartedEmpty(run, target);
+  await admin.endRestore(STARTED_EMPTY);
   await printText(context, { result: "started-empty" }, "there is nothing to restore: the cluster starts empty\n");
   await writeResultFile(context.cli.cwd, flags.resultFile, { id: STARTED_EMPTY, time: new Date().toISOString() });
 }
 
 /** The cluster stays closed. PD's mark tells the operator to start the restore. */
-async function markChecked({ context, dependencies }: RestoreRun, { unfinished }: RestoreTarget): Promise<void> {
-  if (unfinished === undefined) await dependencies.client.admin.beginRestore(STARTED_EMPTY);
-  await printText(context, { result: "checked" }, "the restore supersedes no backups here\n");
+async function markChecked(run: RestoreRun, target: RestoreTarget): Promise<void> {
+  if (target.unfinished === undefined) await markStartedEmpty(run, target);
+  await printText(run.context, { result: "checked" }, "the restore supersedes no backups here\n");
+}
+
+/** Returns the client that has the claim on the cluster. */
+async function markStartedEmpty({ context, dependencies }: RestoreRun, target: RestoreTarget): Promise<RheaClient> {
+  const claim = { scope: { kind: "cluster" }, epoch: target.epoch } as const;
+  const client = await writingClient(context, claim.scope, target);
+  await whileClaimed({ ...dependencies, client }, claim, () => client.admin.beginRestore(STARTED_EMPTY));
+  return client;
 }
 
 async function abort(context: CommandContext, { yes = false }: RestoreFlags): Promise<void> {
@@ -195,8 +206,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   // The target may have changed while the plan was made or the prompt was open.
   await recheckTarget(dependencies, plan);
   const startMs = cli.now();
-  const fenced = { forRestore: true, restoreId: plan.source.chosen.point.id, ...bulkOptions(context) };
-  const client = scope.kind === "cluster" ? await context.anotherClient(fenced) : dependencies.client;
+  const client = await writingClient(context, scope, plan.target);
   const applied = withDiskSpaceWarnings(client.admin, progress, applyRestore({ ...dependencies, client }, plan));
   const { keys, warnings } = await applied.catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);
@@ -210,6 +220,11 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const counts = scope.kind === "keyspace" ? "" : `; keys: ${countsText(keys)}`;
   await printText(context, record, `restored ${scopeText(scope)} to ${record.point.time} in ${seconds} s${counts}\n`);
   await writeResultFile(cli.cwd, flags.resultFile, record.point, [...plan.warnings, ...warnings]);
+}
+
+/** A client that the cluster serves only until another restore supersedes this one. */
+function writingClient(context: CommandContext, scope: RestoreScope, { epoch }: RestoreTarget): Promise<RheaClient> {
+  return context.anotherClient({ forRestore: scope.kind === "cluster", restoreEpoch: epoch, ...bulkOptions(context) });
 }
 
 function bulkOptions(context: CommandContext): { timeoutMs: number; maxOutstanding: number } {

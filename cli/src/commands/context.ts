@@ -23,7 +23,7 @@ export interface CommandContext {
   client(): Promise<RheaClient>;
   /** Connects a further client, which shares nothing with the others; closed when the command ends. */
   anotherClient(
-    overrides?: Partial<Pick<Target, "forRestore" | "restoreId" | "timeoutMs" | "maxOutstanding">>,
+    overrides?: Partial<Pick<Target, "forRestore" | "restoreEpoch" | "timeoutMs" | "maxOutstanding">>,
   ): Promise<RheaClient>;
   /** Connects to PD alone; closed when the command ends. */
   admin(): Promise<Admin>;

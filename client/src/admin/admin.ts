@@ -286,7 +286,7 @@ export function createAdminCalls(
   environment: Pick<Environment, "net" | "scheduler" | "clock" | "rng">,
 ): Admin {
   const { net, scheduler } = environment;
-  const { header } = pd;
+  const { header, restoreEpoch } = pd;
   const withTimeout: WithTimeout = (options) => ({ timeoutMs: timeoutOf(options, timeoutMs), signal: options?.signal });
   const admin: Admin = {
     ...storeCalls(pd, withTimeout),
@@ -305,7 +305,7 @@ export function createAdminCalls(
       const [wrong] = numbersOutOfRange(config);
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
       await checkUsers(pd, config.users?.list ?? [], withTimeout(options));
-      const response = await pd.call(PdMethods.SetClusterConfig, { header, config }, withTimeout(options));
+      const response = await pd.call(PdMethods.SetClusterConfig, { header, config, restoreEpoch }, withTimeout(options));
       return present(response.config, PdMethods.SetClusterConfig.path);
     },
     async members(options) {

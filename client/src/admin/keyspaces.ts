@@ -241,7 +241,7 @@ async function callAnyStore(
     try {
       const timeoutMs = Math.min(attemptMs, leftMs());
       // The cluster's ID is known only after the first call to PD.
-      const named = { ...request, clusterId: pd.header.clusterId };
+      const named = { ...request, clusterId: pd.header.clusterId, restoreEpoch: pd.restoreEpoch };
       const info = await pd.callAt(address, KeyspaceMethods.Manage, named, { ...options, timeoutMs });
       // Only a load is worth a connection to the leader.
       const isLoading = info.state === KeyspaceState.KEYSPACE_LOADING;

@@ -22,6 +22,8 @@ export class PdClient {
    * request was built, so requests must hold this object and not a copy.
    */
   readonly header: KnownCluster;
+  /** For the calls that a superseded restore must not make; 0 for other clients. */
+  readonly restoreEpoch: number;
   readonly #env: ClientEnvironment;
   /** Configured members first, then those learned from hints. */
   readonly #addresses: string[];
@@ -32,10 +34,11 @@ export class PdClient {
   #leader = 0;
   #isClosed = false;
 
-  constructor(env: ClientEnvironment, addresses: readonly string[], cluster: KnownCluster) {
+  constructor(env: ClientEnvironment, addresses: readonly string[], cluster: KnownCluster, restoreEpoch = 0) {
     this.#env = env;
     this.#addresses = [...addresses];
     this.header = cluster;
+    this.restoreEpoch = restoreEpoch;
   }
 
   /** Whether any address is known. */

@@ -3,7 +3,7 @@
  * string beside a check lists other libraries' names for that option, which are refused with the right one. Unknown
  * options pass, except misspellings and those listed here, which would change the result if they were ignored.
  */
-import { callback, flag, iterable, milliseconds, string, unchecked } from "./checks.js";
+import { callback, flag, iterable, milliseconds, string, unchecked, unsigned } from "./checks.js";
 import { shape } from "./shape.js";
 import { checkOptions } from "./signature.js";
 
@@ -21,7 +21,7 @@ const FIELDS = {
   attemptTimeoutMs: milliseconds,
   batching: flag,
   forRestore: flag,
-  restoreId: string,
+  restoreEpoch: unsigned,
   maxMessageBytes: unchecked,
   maxInflightPerStore: [unchecked, "maxInflight"],
   maxOutstanding: unchecked,

@@ -71,7 +71,7 @@ export class ConnectionPool {
       cluster: this.#deps.cluster,
       maxInflight: maxInflightPerStore,
       forRestore: this.#deps.options.forRestore,
-      restoreId: this.#deps.options.restoreId,
+      restoreEpoch: this.#deps.options.restoreEpoch,
       clientId: this.#deps.sessions.current(clock.monotonicMs()).clientId,
       sessions: this.#deps.sessions,
       onResult: this.#deps.onResult,

@@ -77,7 +77,7 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock"> {
   readonly batcher: SendBatcher;
   readonly sessions: Sessions;
   readonly forRestore: boolean;
-  readonly restoreId?: string | undefined;
+  readonly restoreEpoch?: number | undefined;
   /** A response arrived. The connection no longer tracks the operation. */
   readonly onResult: (operation: Operation, result: KvResult, connection: StoreConnection) => void;
   /** An attempt ended without a response; `wasSent` says whether it may have been applied. */
@@ -452,9 +452,9 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   }
 
   #sendHello(stream: RpcStream<KvResponses, KvRequestsInit>): void {
-    const { cluster, clientId, forRestore, restoreId } = this.#options;
+    const { cluster, clientId, forRestore, restoreEpoch } = this.#options;
     stream.send({
-      hello: { protocolVersion: PROTOCOL_VERSION, clusterId: cluster.clusterId, clientId, forRestore, restoreId },
+      hello: { protocolVersion: PROTOCOL_VERSION, clusterId: cluster.clusterId, clientId, forRestore, restoreEpoch },
     });
   }
 

@@ -22,6 +22,7 @@ describe("view of PD", () => {
           restore: null,
           restoredFrom: "",
           primaryCheck: 0,
+          restoreEpochs: [],
           version: "",
         }),
       stores: () => Promise.resolve([]),

@@ -126,6 +126,7 @@ export async function setClusterConfig(
   caller: Caller | undefined,
   wallMs: number,
 ): Promise<SetClusterConfigResponseInit> {
+  coordinator.restoreGate.requireCurrent(request.restoreEpoch);
   checkRevocations(request.config?.revocations?.list ?? [], {
     caller,
     known: coordinator.config.revocations,

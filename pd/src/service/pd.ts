@@ -243,6 +243,9 @@ class PdMember implements Pd {
       this.#handle(request, (pd) => bootstrap(pd, request, clock.wallMs(), pd.clusterId === clusterId && awaitRestore)),
     );
     server.unary(m.SetRestore, (request) => this.#handle(request, (pd) => setRestore(pd, request, clock.wallMs())));
+    server.unary(m.ClaimRestore, (request) =>
+      this.#handle(request, async (pd) => ({ epoch: await pd.restoreGate.claim(request) })),
+    );
     server.unary(m.RaiseTimestamps, (request) => this.#handle(request, (pd) => raiseTimestamps(pd, request)));
     server.unary(m.AllocId, (request) => this.#handle(request, (pd) => this.#allocId(pd, request)));
     server.unary(m.PutStore, (request) =>

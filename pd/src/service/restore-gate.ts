@@ -1,10 +1,12 @@
 /**
- * Closes a cluster to clients while it is being restored. The state is part of the bootstrap record, so a new cluster
- * can begin closed.
+ * Closes a cluster to clients while it is being restored, and records which restores may write. The state is part of
+ * the bootstrap record, so a new cluster can begin closed.
  */
 import { RheaError, TaskQueue } from "@rhea/common";
-import { CHECK_GATE, DRILL_MARK, PrimaryCheck, type PdBootstrapRecord, type SetRestoreRequest } from "@rhea/proto";
-import type { Records } from "../metadata/index.js";
+import { CHECK_GATE, DRILL_MARK, PrimaryCheck, RESTORE_EPOCH_LEVEL, RestoreStep } from "@rhea/proto";
+import type { ClaimRestoreRequest, PdBootstrapRecord, RestoreClaim, SetRestoreRequest } from "@rhea/proto";
+import type { IdAllocator, Records } from "../metadata/index.js";
+import { activeEpochs, hasFinished, requireActive, withClaim, withoutAnyClaim, withoutClaim } from "./restore-claims.js";
 import type { SessionTable } from "./sessions.js";
 
 const MAX_BACKUP_LENGTH = 4_096;
@@ -18,18 +20,22 @@ type RestoreState = Pick<PdBootstrapRecord, "restore" | "restoredFrom">;
 interface Dependencies {
   readonly records: Records;
   readonly sessions: SessionTable;
+  /** Epochs are IDs, which rise across leaders. */
+  readonly ids: IdAllocator;
+  featureLevel(): number;
 }
 
 export class RestoreGate {
   readonly #pd: Dependencies;
   #state: RestoreState = { restore: null, restoredFrom: "" };
+  #claims: readonly RestoreClaim[] = [];
   #hasStandby: boolean;
   readonly #changes = new TaskQueue();
 
   constructor(pd: Dependencies, persisted: PdBootstrapRecord | undefined) {
     this.#pd = pd;
     this.#hasStandby = persisted?.hasStandby ?? false;
-    if (persisted !== undefined) this.publish(persisted);
+    if (persisted !== undefined) this.publish(persisted, persisted.restoreClaims);
   }
 
   get state(): RestoreState {
@@ -42,35 +48,74 @@ export class RestoreGate {
   }
 
   /** What callers see. Stores that await their primary check close the cluster as a standby's gate does. */
-  get effective(): RestoreState & { readonly primaryCheck: PrimaryCheck } {
+  get effective(): RestoreState & { readonly primaryCheck: PrimaryCheck; readonly restoreEpochs: number[] } {
     const { primaryCheck } = this.#pd.sessions;
     const closed = primaryCheck === PrimaryCheck.CHECK_PENDING ? CHECK_GATE : null;
-    return { ...this.#state, restore: this.#state.restore ?? closed, primaryCheck };
+    return { ...this.#state, restore: this.#state.restore ?? closed, primaryCheck, restoreEpochs: activeEpochs(this.#claims) };
   }
 
   /** Adopts a state that is durable, and notifies the stores. */
-  publish({ restore, restoredFrom }: RestoreState): void {
+  publish({ restore, restoredFrom }: RestoreState, claims = this.#claims): void {
     this.#state = { restore, restoredFrom };
-    this.#pd.sessions.broadcastRestore(restore?.backup);
+    this.#claims = claims;
+    this.#pd.sessions.broadcastRestore({ isRestoring: restore !== null, restoreEpochs: activeEpochs(claims) });
+  }
+
+  /** Throws OPERATION_REFUSED for the request of a superseded restore. `epoch` is 0 for other requests. */
+  requireCurrent(epoch: number): void {
+    if (epoch !== 0) requireActive(this.#claims, epoch);
+  }
+
+  /** Issues an epoch, or makes or ends a claim, after all earlier requests; durable when it resolves. */
+  claim({ step, epoch, start, end }: ClaimRestoreRequest): Promise<number> {
+    return this.#changes.run(async () => {
+      if (this.#pd.featureLevel() < RESTORE_EPOCH_LEVEL)
+        throw new RheaError("VERSION_UNSUPPORTED", "restore epochs need release 0.6.0 on every store and PD member");
+      if (step === RestoreStep.RESTORE_NEW_EPOCH) return this.#pd.ids.allocate(1);
+      if (!this.#pd.ids.wasAllocated(epoch)) throw new RheaError("INVALID_ARGUMENT", `PD has issued no epoch ${epoch}`);
+      const record = await this.#readRecord();
+      let claims: readonly RestoreClaim[] = record.restoreClaims;
+      if (step === RestoreStep.RESTORE_CLAIM) {
+        if (record.restore !== null && start.length + end.length > 0)
+          throw new RheaError("OPERATION_REFUSED", "the cluster was closed meanwhile, for a restore or as a standby");
+        claims = withClaim(claims, { epoch, start, end });
+      } else if (!hasFinished(claims, epoch)) {
+        requireActive(claims, epoch);
+        claims = withoutClaim(claims, epoch, await this.#pd.ids.allocate(1));
+      }
+      await this.#pd.records.saveBootstrap({ ...record, restoreClaims: claims });
+      this.publish(record, claims);
+      return epoch;
+    });
   }
 
   /** Begins or ends a restore, after all earlier requests; durable when it resolves. */
   change(request: SetRestoreRequest, wallMs: number): Promise<void> {
     return this.#changes.run(async () => {
-      const { end, generation, hasStandby } = request;
+      const { end, generation, hasStandby, restoreEpoch } = request;
       if (hasStandby !== null) return this.#confirmPrimary(hasStandby);
       const record = await this.#readRecord();
       if (end && generation > 0 && generation < record.gateGeneration) {
         const why = `the gate is at generation ${record.gateGeneration}, not ${generation}`;
         throw new RheaError("OPERATION_REFUSED", `${why}: is another backup agent running?`);
       }
+      if (restoreEpoch !== 0) {
+        if (end && hasFinished(record.restoreClaims, restoreEpoch)) return;
+        requireActive(record.restoreClaims, restoreEpoch);
+      }
       const state = nextState(record, request, wallMs);
+      // A plan that was made for the closed cluster would overwrite what clients write from now on.
+      const endsClaims = end && record.restore !== null && this.#pd.featureLevel() >= RESTORE_EPOCH_LEVEL;
+      const restoreClaims = endsClaims
+        ? withoutAnyClaim(restoreEpoch, await this.#pd.ids.allocate(1))
+        : record.restoreClaims;
       await this.#pd.records.saveBootstrap({
         ...record,
         ...state,
+        restoreClaims,
         ...(generation > record.gateGeneration && { gateGeneration: generation }),
       });
-      this.publish(state);
+      this.publish(state, restoreClaims);
     });
   }
 

@@ -54,6 +54,13 @@ interface OpenSession extends Session {
   primaryCheck: PrimaryCheck;
 }
 
+interface RestoreNotice {
+  /** Ordinary clients are refused. */
+  readonly isRestoring: boolean;
+  /** Of the restores that may write. */
+  readonly restoreEpochs: readonly number[];
+}
+
 /** All sessions. Invariant: at most one per store; the newest wins. */
 export class SessionTable {
   readonly #sessions = new Map<number, OpenSession>();
@@ -64,7 +71,7 @@ export class SessionTable {
   /** By store. */
   readonly #slowCauses = new Map<number, string>();
   #timestampsEndMs = 0;
-  #restoreId: string | undefined;
+  #restore: RestoreNotice = { isRestoring: false, restoreEpochs: [] };
   #isScheduled = false;
 
   /** `learnersOf`: what goes to a store with the settings. */
@@ -187,10 +194,11 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
-  /** Tells every store for which backup to refuse clients, or to serve them; every message carries that. */
-  broadcastRestore(restoreId: string | undefined): void {
-    if (restoreId === this.#restoreId) return;
-    this.#restoreId = restoreId;
+  /** Tells every store whom to serve; every message carries that. */
+  broadcastRestore(restore: RestoreNotice): void {
+    const { isRestoring, restoreEpochs } = this.#restore;
+    if (restore.isRestoring === isRestoring && restore.restoreEpochs.join() === restoreEpochs.join()) return;
+    this.#restore = restore;
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
@@ -202,11 +210,7 @@ export class SessionTable {
       const learners = outbox?.config === undefined ? null : this.#learnersOf(session.storeId);
       const slowCause = this.#slowCauses.get(session.storeId) ?? "";
       const always = { featureLevel: this.#featureLevel(), timestampsEndMs: this.#timestampsEndMs, slowCause };
-      const gate = {
-        isRestoring: this.#restoreId !== undefined,
-        restoreId: this.#restoreId,
-        primaryCheck: session.primaryCheck,
-      };
+      const gate = { ...this.#restore, primaryCheck: session.primaryCheck };
       if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always, ...gate });
     }
     this.#dirty.clear();

@@ -119,7 +119,7 @@ function startRestore(
 ) {
   const env = processEnvironment(cluster, "restore");
   const options = { pd: cluster.pd, forRestore: true, timeoutMs: 60_000 };
-  const [client, fenced] = [createClient(options, env), createClient({ ...options, restoreId: id }, env)];
+  const client = createClient(options, env);
   const dependencies = {
     repository,
     client,
@@ -138,6 +138,7 @@ function startRestore(
   const restore = async () => {
     const request = { selector: { id }, scope: { kind: "cluster" }, onConflict: "replace", revisionMargin } as const;
     const plan = await planRestore(dependencies, request, await inspectTarget(client, request.scope));
+    const fenced = createClient({ ...options, restoreEpoch: plan.target.epoch }, env);
     return (await applyRestore({ ...dependencies, client: fenced }, plan)).warnings;
   };
   return finishCall(

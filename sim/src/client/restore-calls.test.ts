@@ -113,26 +113,31 @@ describe("the restore gate", function () {
     assert.deepEqual([restore, restoredFrom], [null, "two"]);
   });
 
-  it("stops serving a restore's client once another restore has taken over @slow", async () => {
-    const { cluster, restorer, finish } = await start();
-    const clientOf = (restoreId: string) =>
-      createClient({ pd: cluster.pd, forRestore: true, restoreId }, processEnvironment(cluster, restoreId));
-    const [one, two] = [clientOf("one"), clientOf("two")];
-    await finish(restorer.admin.beginRestore("one"));
+  it("stops serving a restore's client once another has claimed its keys, also after PD's restart @slow", async () => {
+    const { cluster, client, finish, restartPd } = await start();
+    const begin = async (prefix: string) => {
+      const restoreEpoch = await finish(client.admin.newRestoreEpoch());
+      await finish(client.admin.claimRestore(restoreEpoch, { start: Buffer.from(prefix), end: Buffer.from(`${prefix}~`) }));
+      return createClient({ pd: cluster.pd, restoreEpoch }, processEnvironment(cluster, `run-${restoreEpoch}`));
+    };
+    const [one, beside] = [await begin("k"), await begin("x")];
     await finish(one.put("k", "one"));
-    await finish(restorer.admin.beginRestore("two", { force: true }));
-    await finish(two.put("k", "two"));
-    await assert.rejects(finish(one.put("k", "stale")), /no unfinished restore of that backup/);
-    assert.equal(String(await finish(two.get("k"))), "two");
+    restartPd();
+    const two = await begin("k");
+    await finish(Promise.all([two.put("k", "two"), beside.put("x", "beside")]));
+    await assert.rejects(finish(one.put("k", "stale")), /no running restore with epoch/);
+    await assert.rejects(finish(one.admin.keyspaces.create("a")), /no running restore with epoch/);
+    await assert.rejects(finish(one.admin.setClusterConfig({ mergeLimit: 3 })), /superseded/);
+    await assert.rejects(finish(one.admin.beginRestore("one")), /superseded/);
+    assert.equal(String(await finish(client.get("k"))), "two");
   });
 
-  it("refuses a restoreId that is empty or lacks forRestore", async () => {
+  it("refuses a restoreEpoch that would fence nothing", async () => {
     const { cluster } = await start();
-    for (const options of [{ restoreId: "one" }, { restoreId: "", forRestore: true }])
-      assert.throws(() => createClient({ pd: cluster.pd, ...options }, processEnvironment(cluster, "d")), {
-        code: "INVALID_ARGUMENT",
-        message: /option restoreId/,
-      });
+    assert.throws(() => createClient({ pd: cluster.pd, restoreEpoch: 0 }, processEnvironment(cluster, "d")), {
+      code: "INVALID_ARGUMENT",
+      message: /option restoreEpoch/,
+    });
   });
 
   it("is closed in a cluster created with awaitRestore, until its first restore ends @slow", async () => {

@@ -184,37 +184,58 @@ describe("a restore", function () {
     });
   });
 
-  for (const call of ["putAll", "describe"])
-    it(`changes nothing once another run has opened the cluster, if it was stalled at ${call} @slow`, async () => {
+  const PREFIX = { scope: { kind: "prefix", from: "k", to: "k" }, onConflict: "replace" } as const;
+  for (const [request, call] of [
+    [WHOLE, "claimRestore"],
+    [WHOLE, "beginRestore"],
+    [WHOLE, "putAll"],
+    [WHOLE, "describe"],
+    [PREFIX, "claimRestore"],
+    [PREFIX, "putAll"],
+    [REPLACE_A, "create"],
+  ] as const)
+    it(`of a ${request.scope.kind} changes nothing after another has finished, if it was stalled at ${call} @slow`, async () => {
       const repository = newRepository();
       const [source, target] = [await start(repository), await start(repository)];
-      const { id } = await source.run(async () => {
-        await source.kv.putAll(["a", "b"].map((key) => ({ key, value: "old" })));
-        const { keyspaces } = source.kv.admin;
-        await keyspaces.create("empty", {});
-        return source.backup();
+      await source.run(async () => {
+        await source.kv.putAll(["k1", "k2"].map((key) => ({ key, value: "old" })));
+        await createKeyspace(source.kv, "a");
+        await source.backup();
       });
       const { kv, cluster } = target;
-      const fenced = createClient(
-        { pd: cluster.pd, forRestore: true, restoreId: id },
-        processEnvironment(cluster, "a"),
-      );
+      const state = async () => [await contentOf(kv), (await kv.admin.keyspaces.describe("a"))?.id];
       await target.run(async () => {
-        const { dependencies, plan } = await target.prepare({});
+        const { dependencies, plan } = await target.prepare(request);
+        const options = { pd: cluster.pd, forRestore: true, restoreEpoch: plan.target.epoch };
+        let expected: unknown;
         const overtake = async () => {
-          await target.restore();
-          await kv.put("a", "new");
-          await kv.delete("b");
+          await target.restore(request);
+          await kv.put("k1", "new");
+          await kv.delete("k2");
+          expected = await state();
         };
         // Without its poll of PD, which would usually stop it first.
         const overtaken = deferred();
         const sleep = (ms: number) => (ms < 500 ? target.pause(ms) : overtaken.promise.then(() => target.pause(3_000)));
+        const fenced = createClient(options, processEnvironment(cluster, "a"));
         const client = stalledAt(fenced, call, () => overtake().then(() => overtaken.resolve()));
-        await assert.rejects(applyRestore({ ...dependencies, client, sleep }, plan), /the cluster has been opened/);
-        assert.equal(await contentOf(kv), "a=new");
-        assert.equal((await kv.admin.keyspaces.describe("empty"))?.state, KeyspaceState.KEYSPACE_SERVING);
+        await assert.rejects(applyRestore({ ...dependencies, client, sleep }, plan), /is superseded/);
+        assert.deepEqual(await state(), expected);
       });
     });
+
+  it("keeps what a client writes under an empty prefix while it is restored @slow", async () => {
+    const { kv, restorer, run, backup, restore } = await start(newRepository());
+    await run(async () => {
+      await kv.putAll(["k1", "k2", "k3"].map((key) => ({ key, value: "old" })));
+      await backup();
+      await kv.deleteRange({ prefix: "k" });
+      const client = stalledAt(restorer, "compareAndPutAll", () => kv.put("k2", "new"));
+      const { keys, warnings } = await restore({ scope: PREFIX.scope }, client);
+      assert.deepEqual([await contentOf(kv), keys.added, keys.kept], ["k1=old k2=new k3=old", 2, 1]);
+      assert.match(warnings.join(), /clients have written 1 keys/);
+    });
+  });
 
   it("can be run again after dying at each step, and keeps clients out until then @slow", async () => {
     const repository = newRepository();

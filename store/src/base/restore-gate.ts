@@ -17,10 +17,10 @@ interface SkippedRevisions {
 export class RestoreGate {
   /** Set once the regions are loaded. */
   copies: { readonly isRaising: boolean } | undefined;
+  /** Of the restores that may write. Empty without a connection to PD, which may have superseded them. */
+  restoreEpochs: readonly number[] = [];
   readonly #overlay: Overlay;
   #isClosed: boolean;
-  /** Empty until PD has named the backup. */
-  #restoreId = "";
   #primaryCheck: PrimaryCheck;
 
   constructor(overlay: Overlay) {
@@ -78,13 +78,7 @@ export class RestoreGate {
     this.#store(PRIMARY_CHECK_KEY, check !== PrimaryCheck.CHECK_NOT_NEEDED);
   }
 
-  /** Whether a restore of this backup may write. After its end, it would overwrite what clients have written. */
-  isClosedFor(restoreId: string): boolean {
-    return this.#isClosed && (this.#restoreId === restoreId || this.#restoreId === "");
-  }
-
-  set(isClosed: boolean, restoreId = ""): void {
-    this.#restoreId = restoreId;
+  set(isClosed: boolean): void {
     if (isClosed === this.#isClosed) return;
     this.#isClosed = isClosed;
     if (isClosed) this.forgetSkipped().catch(() => undefined);

@@ -114,6 +114,7 @@ export class StoreEngineCore implements StoreEngine {
       slowCalls: parts.counters.slowCalls,
       isFenced: () => this.isFenced || this.restoreGate.awaitsCheck,
       isRestoring: () => this.restoreGate.isClosed,
+      restoreEpochs: () => this.restoreGate.restoreEpochs,
       featureLevel: () => this.featureLevel,
       slowCause: () => this.slowCause,
     });

@@ -221,6 +221,7 @@ export class PdClient {
         onClose: (error) => {
           this.#stream = undefined;
           this.#isConnected = false;
+          engine.restoreGate.restoreEpochs = [];
           this.#roundTimer?.cancel();
           reject(refusal ?? error ?? new RheaError("UNAVAILABLE", "PD ended the heartbeat stream"));
         },
@@ -266,8 +267,11 @@ export class PdClient {
     }
     if (message.learners !== null) this.#options.learners.update(message.learners);
     this.#options.timestamps.update(message.timestampsEndMs);
-    if (pdHasMetadata) engine.restoreGate.set(message.isRestoring, message.restoreId);
-    if (pdHasMetadata) engine.restoreGate.setPrimaryCheck(message.primaryCheck);
+    if (pdHasMetadata) {
+      engine.restoreGate.set(message.isRestoring);
+      engine.restoreGate.restoreEpochs = message.restoreEpochs;
+      engine.restoreGate.setPrimaryCheck(message.primaryCheck);
+    }
     if (message.slowCause !== engine.slowCause) {
       engine.slowCause = message.slowCause;
       this.#options.onSlowCause?.(message.slowCause);

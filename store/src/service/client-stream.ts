@@ -210,7 +210,7 @@ export class ClientStream {
         // A repeated hello is a keepalive, and any queued response serves as its reply.
         if (this.#state === "open" && this.#responses.unsentBytes > 0) return;
         const hello = handleHello(part.hello, this.#store.options);
-        this.#dispatcher.restoreId = part.hello.restoreId;
+        this.#dispatcher.restoreEpoch = part.hello.restoreEpoch;
         this.#dispatcher.isRestoreClient = isRestoreClient(part.hello, this.#stream.caller, this.#store.options);
         this.#responses.send({ hello });
         if (hello.error === undefined) this.#state = "open";

@@ -19,7 +19,7 @@ export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "re
   readonly readCuts: CutCoordinator;
   readonly admission: AdmissionController;
   readonly isClosing: boolean;
-  readonly restoreGate: Pick<RestoreGate, "isClosed" | "isClosedFor" | "awaitsCheck" | "isRaisingCounters">;
+  readonly restoreGate: Pick<RestoreGate, "isClosed" | "restoreEpochs" | "awaitsCheck" | "isRaisingCounters">;
   readonly isFenced: boolean;
   readonly featureLevel: number;
   /** `errorFor`: what to answer for a region that was merged away, if this store knows its successors. */

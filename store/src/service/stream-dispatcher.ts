@@ -12,6 +12,7 @@ import {
   isPackOfGets,
   isPackOfPuts,
   isPlaceholder,
+  unknownRestoreError,
   type KvOperation,
   type Read,
   type RequestPart,
@@ -66,8 +67,8 @@ type Part = RequestPart & { kind: "operation" };
 export class StreamDispatcher {
   /** Set by the stream's hello. Only such a client is served during a restore. */
   isRestoreClient = false;
-  /** Set by the stream's hello. Unless it is empty, the client is served only during the restore of this backup. */
-  restoreId = "";
+  /** Set by the stream's hello. Unless it is 0, the client is served only while that restore may write. */
+  restoreEpoch = 0;
   readonly #stream: RpcContext;
   readonly #store: Store;
   readonly #limits: StreamLimits;
@@ -188,8 +189,8 @@ export class StreamDispatcher {
   #whyClosed(): RheaError | undefined {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
-    if (this.restoreId !== "" && !engine.restoreGate.isClosedFor(this.restoreId))
-      return new RheaError("SERVER_BUSY", `store ${engine.storeId} knows of no unfinished restore of that backup`);
+    if (this.restoreEpoch !== 0 && !engine.restoreGate.restoreEpochs.includes(this.restoreEpoch))
+      return unknownRestoreError(engine.storeId, this.restoreEpoch);
     if (engine.restoreGate.isClosed && !this.isRestoreClient) {
       if (engine.isFenced) return fencedError();
       if (engine.restoreGate.isRaisingCounters)

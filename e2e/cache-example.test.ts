@@ -17,6 +17,8 @@ describe("examples/cache", function () {
   it("refreshes the caches of three nodes, through a kill of the leader", async () => {
     writeFileSync(at("node.mjs"), prepareFolder(at()) + EXAMPLE);
     const addresses = await freeAddresses(3);
+    for (const address of addresses)
+      assert.equal((await launch(at("node.mjs"), [address.split(":")[1]!, "init", addresses.join()]).ended).code, 0);
     const start = async (address: string) => {
       const running = launch(at("node.mjs"), [address.split(":")[1]!, "0", addresses.join()]);
       const [, port] = await running.says(/serves on port (\d+)/, WAIT_MS);

@@ -63,7 +63,7 @@ describe("the packed @rhea/embedded under PD", function () {
   async function startPd(address: string): Promise<Running> {
     const pd = launch(at("app/node_modules/.bin/rhea-pd"), [
       ...["--name", "pd", "--data-dir", at("pd"), "--cluster-key-file", at("key"), "--region.max-keys", "100"],
-      ...["--address", address, "--status-address", "127.0.0.1:0"],
+      ...["--address", address, "--status-address", "127.0.0.1:0", "--initial-state", "new"],
     ]);
     all.push(pd);
     await pd.says(/ready: /, WAIT_MS);

@@ -40,7 +40,7 @@ describe("an embedded node under PD", function () {
 
   async function startPd(name = "pd", ...flags: string[]): Promise<Running> {
     const own = ["--name", name, "--data-dir", at(name), "--cluster-key-file", at("cluster.key")];
-    const pd = launch(PROGRAMS.pd, [...own, ...pdPorts(), ...flags]);
+    const pd = launch(PROGRAMS.pd, [...own, "--initial-state", "new", ...pdPorts(), ...flags]);
     await pd.says(/ready: /, WAIT_MS);
     return pd;
   }
@@ -85,6 +85,8 @@ describe("an embedded node under PD", function () {
     const flags = execFileSync("bash", ["-ec", script], { cwd: at(), encoding: "utf8" }).split(" ");
     writeFileSync(at("pd.mjs"), `${inFolder}await import(${JSON.stringify(PROGRAMS.pd)});`);
     await launch(at("pd.mjs"), [...flags, ...pdPorts()]).says(/ready: /, WAIT_MS);
+    assert.match(await rheactl("init"), /^cluster \d+ is initialized$/m);
+    await assert.rejects(rheactl("init"), /ALREADY_EXISTS/);
     writeFileSync(at("app.mjs"), inFolder + codeOf("app.mjs").replace("127.0.0.1:7400", pdAddress));
     const nodes = ports.slice(0, 3).map((port) => launch(at("app.mjs"), [String(port)]));
     await Promise.all(nodes.map((node) => node.says(/store \d+ reads world/, WAIT_MS)));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { connect } from "@rhea/client/env-node";
 import { withClosers } from "@rhea/common";
-import { embed } from "@rhea/embedded";
+import { embed, initNode, type EmbedOptions } from "@rhea/embedded";
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { blocksOf, prepareFolder } from "./harness/page.js";
@@ -11,7 +11,7 @@ import { killAll, launch, run } from "./harness/process.js";
 import { CLUSTER_ID, TlsCluster } from "./harness/tls-cluster.js";
 
 // Most blocks with a file name run in embedded-pd.test.ts.
-const [ONE_NODE = "", GUIDE = "", HELLO = "", ...UNTESTED] = blocksOf("embedded/README.md")
+const [ONE_NODE = "", GUIDE = "", INIT = "", HELLO = "", ...UNTESTED] = blocksOf("embedded/README.md")
   .filter(({ file }) => file === "")
   .map(({ code }) => code);
 const portOf = (address: string): string => address.split(":")[1] ?? "";
@@ -47,6 +47,7 @@ describe("an embedded node", function () {
     const ports = (await freeAddresses(3)).map(portOf);
     const file = GUIDE.replace(/:818(\d)/g, (_, i: string) => `:${ports[Number(i) - 1]}`);
     for (const port of ports) writeFileSync(at(`${port}.yaml`), file.replace("port: 8181", `port: ${port}`));
+    for (const port of ports) assert.equal((await run(save(INIT), [`${port}.yaml`])).code, 0);
     const program = save(HELLO);
     for (const [signal, code] of [
       ["SIGKILL", "SIGKILL"],
@@ -66,15 +67,16 @@ describe("an embedded node", function () {
       const nodes = [];
       for (const [i, address] of addresses.entries()) {
         const store = await authority.certificate("store", `store-${i + 1}`);
-        const node = await embed({
+        const options: EmbedOptions = {
           clusterId: CLUSTER_ID,
           initialServerList: addresses.join(),
           storeEngineOptions: { rocksDBOptions: { dbPath: at() }, serverAddress: { port: Number(portOf(address)) } },
           tls: { ...store, clientCertFile: admin.certFile, clientKeyFile: admin.keyFile },
           failoverRetries: 5,
           logLevel: "error",
-        });
-        nodes.push(closers.keep(node));
+        };
+        await initNode(options);
+        nodes.push(closers.keep(await embed(options)));
       }
       for (const [i, node] of nodes.entries()) assert.equal((await node.getSequence("n")).start, i);
       await assert.rejects(connect({ stores: addresses, timeoutMs: 200 }), { code: "DEADLINE_EXCEEDED" });

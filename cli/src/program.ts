@@ -17,6 +17,7 @@ import { ls } from "./commands/ls.js";
 import { lock } from "./commands/lock.js";
 import { breakLock, listLocks, watchLock } from "./commands/lock-inspection.js";
 import { addGuest, listGuests, removeGuest } from "./commands/guests.js";
+import { init } from "./commands/init.js";
 import { rebuild } from "./commands/rebuild.js";
 import { timestamp } from "./commands/timestamp.js";
 import { scanWithTokens } from "./commands/scan-tokens.js";
@@ -414,6 +415,10 @@ function addRepairCommands(program: Command, run: Runner): void {
 }
 
 function addPdCommands(program: Command, run: Runner): void {
+  program
+    .command("init")
+    .description("begin a new cluster on a PD that has started empty; run it once, not at each start")
+    .action(run(init));
   const pd = program.command("pd").description("manage the placement driver");
   pd.command("rebuild")
     .description("rebuild PD's records from the stores after it has lost all its data; previews and asks first")

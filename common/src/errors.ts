@@ -121,7 +121,12 @@ export const ERROR_CODES = {
     retryable: false,
     when: "the key does not have the version that a write requires, or the lock not the token; nothing was written",
   },
-  NOT_BOOTSTRAPPED: { grpc: 9, exit: 4, retryable: true, when: "the cluster has no first region yet" },
+  NOT_BOOTSTRAPPED: {
+    grpc: 9,
+    exit: 4,
+    retryable: true,
+    when: "the cluster has no first region yet, or waits for rheactl init",
+  },
   PD_NOT_LEADER: {
     grpc: 9,
     exit: 4,

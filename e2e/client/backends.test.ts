@@ -6,7 +6,7 @@ import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { withClosers, type Closers } from "@rhea/common";
 import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
-import { embed } from "@rhea/embedded";
+import { embed, initNode } from "@rhea/embedded";
 import { openClientSimulation } from "@rhea/sim";
 import { readProcedures } from "@rhea/store/env-node";
 import { setBoundary } from "../harness/boundaries.js";
@@ -54,6 +54,7 @@ describeClient("three embedded nodes on LevelDB", (splitKeys) =>
     const nodes: RheaClient[] = [];
     for (const address of addresses) {
       const storeEngineOptions = { rocksDBOptions: { dbPath }, serverAddress: { port: Number(address.split(":")[1]) } };
+      await initNode({ ...cluster, storeEngineOptions });
       nodes.push(closers.keep(await embed({ ...cluster, storeEngineOptions, logLevel: "error" })));
     }
     return [nodes[0]!, nodes[1]!];

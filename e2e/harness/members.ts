@@ -17,7 +17,10 @@ export interface Member {
   readonly status: string;
 }
 
-/** Starts a member that is named after its directory. Its ports are any free ones unless given. */
+/**
+ * Starts a member that is named after its directory. Its ports are any free ones unless given. An empty PD begins a
+ * cluster, unless its flags say otherwise.
+ */
 export function launchMember(
   role: "pd" | "store",
   dataDir: string,
@@ -26,7 +29,8 @@ export function launchMember(
   status = ANY_PORT,
 ): Running {
   const place = ["--name", basename(dataDir), "--data-dir", dataDir, "--address", address, "--status-address", status];
-  return launch(PROGRAMS[role], [...place, ...flags]);
+  const isFounder = role === "pd" && !flags.includes("--initial-state") && !flags.includes("--join");
+  return launch(PROGRAMS[role], [...place, ...(isFounder ? ["--initial-state", "new"] : []), ...flags]);
 }
 
 /** Resolves when the process says that it serves. Rejects as {@link Running.says} does. */

@@ -26,7 +26,7 @@ export async function startCluster(programs: { readonly pd: string; readonly sto
     const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, WAIT_MS);
     return { process, address, status };
   };
-  const pd = await start("pd", "--replicas", "1");
+  const pd = await start("pd", "--replicas", "1", "--initial-state", "new");
   const startStore = () => start("store", "--pd", pd.address);
   return { pd, store: await startStore(), startStore };
 }

@@ -3,7 +3,7 @@
  * separate PD does, or nodes and regions are fixed by the options. It installs no signal handlers, sets no flags and
  * never ends the process.
  */
-export { embed, readOptions } from "./env-node/embed.js";
+export { embed, initNode, readOptions } from "./env-node/embed.js";
 export type { EmbeddedRhea } from "./env-node/embed.js";
 export type { EmbedOptions, Handler, NodeClient, PlacementDriverOptions, StoreOptions, TlsOptions } from "./options.js";
 export type { NodeHealth } from "./env-node/node-status.js";

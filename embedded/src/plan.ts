@@ -177,7 +177,8 @@ function planFixed(settings: Settings): FixedPlan {
     name,
     address,
     layout,
-    fakePd: { clusterId, stores, regions, initialState: "new" },
+    // Empty nodes that are a majority would serve an empty cluster beside the real one, so each needs `initNode`.
+    fakePd: { clusterId, stores, regions, initialState: stores.length > 1 ? "existing" : "new" },
     security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),
     client: { clusterId, stores: layout.initialServerList, ...readsOf(settings), ...timeoutOf(settings) },
   };

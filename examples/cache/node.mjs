@@ -1,7 +1,8 @@
 // A price service with an embedded node and a cache: `node node.mjs PORT HTTP_PORT [NODES]`.
+// With `init` in place of HTTP_PORT, it only prepares the node's folder for a new cluster.
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
-import { embed } from "@rhea/embedded";
+import { embed, initNode } from "@rhea/embedded";
 
 const [port, httpPort, nodes = "127.0.0.1:8181,127.0.0.1:8182,127.0.0.1:8183"] = process.argv.slice(2);
 
@@ -16,9 +17,17 @@ function load(kv, key) {
   return price;
 }
 
-const kv = await embed({
+const options = {
   storeEngineOptions: { rocksDBOptions: { dbPath: "rhea_db" }, serverAddress: { port: Number(port) } },
   initialServerList: nodes,
+};
+if (httpPort === "init") {
+  await initNode(options);
+  process.exit();
+}
+
+const kv = await embed({
+  ...options,
   handlers: {
     async refresh({ key }, client) {
       console.log(`refreshed ${key}: ${await load(client, String(key))}`);

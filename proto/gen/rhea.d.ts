@@ -1971,6 +1971,20 @@ export interface ClusterInfoResponseInit {
   readonly restoreEpochs?: readonly number[] | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
+export interface InitClusterRequest {
+  header: PdHeader | null;
+}
+export interface InitClusterRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+}
+export declare const InitClusterRequest: MessageCodec<InitClusterRequest, InitClusterRequestInit>;
+export interface InitClusterResponse {
+  wasInitialized: boolean;
+}
+export interface InitClusterResponseInit {
+  readonly wasInitialized?: boolean | undefined;
+}
+export declare const InitClusterResponse: MessageCodec<InitClusterResponse, InitClusterResponseInit>;
 export declare const PrimaryCheck: {
   readonly CHECK_NOT_NEEDED: 0;
   readonly CHECK_PENDING: 1;

@@ -3554,6 +3554,40 @@ function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootst
 }
 export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (bytes) => readClusterInfoResponse(readerOf(bytes)) };
 
+function readInitClusterRequest(r) {
+  let $header = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header };
+}
+function writeInitClusterRequest({ header: $header }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const InitClusterRequest = { encode: writeInitClusterRequest, decode: (bytes) => readInitClusterRequest(readerOf(bytes)) };
+
+function readInitClusterResponse(r) {
+  let $wasInitialized = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $wasInitialized = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { wasInitialized: $wasInitialized };
+}
+function writeInitClusterResponse({ wasInitialized: $wasInitialized }, w = new Writer()) {
+  if ($wasInitialized != null && $wasInitialized !== false) w.uint32(8).bool($wasInitialized);
+  return w;
+}
+export const InitClusterResponse = { encode: writeInitClusterResponse, decode: (bytes) => readInitClusterResponse(readerOf(bytes)) };
+
 export const PrimaryCheck = {"CHECK_NOT_NEEDED":0,"CHECK_PENDING":1,"CHECK_PASSED":2};
 
 function readPdRestore(r) {

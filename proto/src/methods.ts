@@ -153,6 +153,7 @@ export const PdMethods = {
   ChangeUser: method("/rhea.Pd/ChangeUser", "unary", pb.ChangeUserRequest, pb.ChangeUserResponse, ADMINS),
   GetUsage: method("/rhea.Pd/GetUsage", "unary", pb.GetUsageRequest, pb.GetUsageResponse, USERS),
   SetRestore: method("/rhea.Pd/SetRestore", "unary", pb.SetRestoreRequest, pb.SetRestoreResponse, ADMINS),
+  InitCluster: method("/rhea.Pd/InitCluster", "unary", pb.InitClusterRequest, pb.InitClusterResponse, ADMINS),
   ClaimRestore: method("/rhea.Pd/ClaimRestore", "unary", pb.ClaimRestoreRequest, pb.ClaimRestoreResponse, ADMINS),
   RaiseTimestamps: method(
     "/rhea.Pd/RaiseTimestamps",

@@ -85,7 +85,9 @@ async function planFrom(
   for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
   const warnings = [...source.warnings];
   if (target.epoch === undefined)
-    warnings.push("this cluster is older than release 0.6.0, and cannot stop a stalled restore: end any other run first");
+    warnings.push(
+      "this cluster is older than release 0.6.0, and cannot stop a stalled restore: end any other run first",
+    );
   if (newest.timeMs > nowMs + MAX_POINT_GAP_MS)
     warnings.push(
       `point ${newest.id} is dated in the future: this machine's clock is behind, or the backup's was ahead`,

@@ -30,7 +30,13 @@ async function restore(
     containsKey: async (key: Buffer) => values.has(String(key)),
     deleteAll: async (keys: Buffer[]) => keys.forEach((key) => values.delete(String(key))),
     admin: {
-      clusterInfo: async () => ({ clusterId: 7, bootstrappedAt: 1, featureLevel: FEATURE_LEVEL, restore: null, restoreEpochs: [5] }),
+      clusterInfo: async () => ({
+        clusterId: 7,
+        bootstrappedAt: 1,
+        featureLevel: FEATURE_LEVEL,
+        restore: null,
+        restoreEpochs: [5],
+      }),
       newRestoreEpoch: async () => 5,
       claimRestore: async () => undefined,
       releaseRestore: async () => undefined,

@@ -123,6 +123,11 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin, UserAdmi
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
   /** Changes the fields given; returns all of the configuration. `revocations` add to the earlier ones. */
   setClusterConfig(config: ClusterConfigInit, options?: CallOptions): Promise<ClusterConfig>;
+  /**
+   * Lets a PD that has started empty begin a new cluster. Resolves to false if that has happened already. Rejects with
+   * PD_RECORDS_LOST if stores with data have called it.
+   */
+  initCluster(options?: CallOptions): Promise<boolean>;
   stores(options?: CallOptions & { readonly includeTombstones?: boolean }): Promise<StoreInfo[]>;
   /** Begins to move all regions off a store. */
   drainStore(storeId: number, options?: ChangeOptions): Promise<StoreInfo>;
@@ -301,11 +306,18 @@ export function createAdminCalls(
       pd.learn(info.members.map(({ address }) => address));
       return info;
     },
+    async initCluster(options) {
+      return !(await pd.call(PdMethods.InitCluster, { header }, withTimeout(options))).wasInitialized;
+    },
     async setClusterConfig(config, options) {
       const [wrong] = numbersOutOfRange(config);
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
       await checkUsers(pd, config.users?.list ?? [], withTimeout(options));
-      const response = await pd.call(PdMethods.SetClusterConfig, { header, config, restoreEpoch }, withTimeout(options));
+      const response = await pd.call(
+        PdMethods.SetClusterConfig,
+        { header, config, restoreEpoch },
+        withTimeout(options),
+      );
       return present(response.config, PdMethods.SetClusterConfig.path);
     },
     async members(options) {

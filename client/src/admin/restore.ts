@@ -12,7 +12,11 @@ export interface RestoreAdmin {
    * empty `end` is no end. Rejects with OPERATION_REFUSED if such a restore has a higher epoch, or has finished since
    * this one was issued.
    */
-  claimRestore(epoch: number, range: { readonly start: Uint8Array; readonly end: Uint8Array }, options?: CallOptions): Promise<void>;
+  claimRestore(
+    epoch: number,
+    range: { readonly start: Uint8Array; readonly end: Uint8Array },
+    options?: CallOptions,
+  ): Promise<void>;
   /** Ends a claim, as `endRestore` ends all. Rejects with OPERATION_REFUSED if another restore has ended it. */
   releaseRestore(epoch: number, options?: CallOptions): Promise<void>;
   /**
@@ -48,10 +52,18 @@ export function restoreCalls(pd: PdClient, withTimeout: WithTimeout): RestoreAdm
       await pd.call(PdMethods.ClaimRestore, { header, step: RestoreStep.RESTORE_RELEASE, epoch }, withTimeout(options));
     },
     async beginRestore(backup, options) {
-      await pd.call(PdMethods.SetRestore, { header, backup, force: options?.force, restoreEpoch }, withTimeout(options));
+      await pd.call(
+        PdMethods.SetRestore,
+        { header, backup, force: options?.force, restoreEpoch },
+        withTimeout(options),
+      );
     },
     async endRestore(backup, options) {
-      await pd.call(PdMethods.SetRestore, { header, backup, force: options?.force, end: true, restoreEpoch }, withTimeout(options));
+      await pd.call(
+        PdMethods.SetRestore,
+        { header, backup, force: options?.force, end: true, restoreEpoch },
+        withTimeout(options),
+      );
     },
     async raiseTimestamps(physicalMs, options) {
       await pd.call(PdMethods.RaiseTimestamps, { header, physicalMs }, withTimeout(options));

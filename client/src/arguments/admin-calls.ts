@@ -143,6 +143,7 @@ export const ADMIN_CALLS = {
     request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),
   }),
   compareRegion: asyncCall({ regionId: unsigned, options: shape({ ...CALL_FIELDS, isUnthrottled: flag }, [DRY_RUN]) }),
+  initCluster: asyncCall({ options: REQUEST }),
   newRestoreEpoch: query,
   claimRestore: asyncCall({ epoch: unsigned, range: shape({ start: bytes, end: bytes }), options: REQUEST }),
   releaseRestore: asyncCall({ epoch: unsigned, options: REQUEST }),

@@ -7,7 +7,7 @@ import { grpcNet } from "@rhea/rpc";
 import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
 import { folderPerTest, freePort, polling } from "@rhea/testkit";
 import type { EmbedOptions, StoreOptions } from "../options.js";
-import { embedOn, type EmbeddedRhea } from "./embed.js";
+import { embedOn, initNode, type EmbeddedRhea } from "./embed.js";
 
 /** A loopback address of this process's own: nobody takes a port there while its node is away. */
 const IP = `127.1.${(process.pid >> 8) & 255}.${process.pid & 255}`;
@@ -41,7 +41,9 @@ describe("embed", function () {
   const running: EmbeddedRhea[] = [];
   const failures: RheaError[] = [];
   const { env } = process;
+  let initializes: boolean;
 
+  beforeEach(() => void (initializes = true));
   beforeEach(() => (process.env = { ...env, XDG_STATE_HOME: at("state") }));
   afterEach(async () => {
     process.env = env;
@@ -57,14 +59,20 @@ describe("embed", function () {
       .map((fd) => readlinkSync(`/proc/self/fd/${fd}`))
       .filter((path) => path.startsWith(at()));
 
+  /** A node of several gets its `initNode` first, unless that has been switched off. */
   async function start(store: Partial<StoreOptions> = {}, more: Partial<EmbedOptions> = {}, disk = nodeDisk) {
-    const node = await embedOn(disk, {
+    const options = {
       storeEngineOptions: { rocksDBOptions: { dbPath: at("db") }, raftDataPath: at("raft"), ...store },
       logger: silentLogger,
       failoverRetries: 5,
-      onFatal: (error) => failures.push(error),
+      onFatal: (error: RheaError) => failures.push(error),
       ...more,
-    });
+    };
+    if (initializes && options.initialServerList !== undefined)
+      await initNode(options).catch((error: unknown) => {
+        if ((error as RheaError).code !== "ALREADY_EXISTS") throw error;
+      });
+    const node = await embedOn(disk, options);
     running.push(node);
     return node;
   }
@@ -336,6 +344,27 @@ describe("embed", function () {
     await kv!.putAll(["a", "g", "z"].map((key) => ({ key, value: "1" })));
     const third = await node(2, nodeDisk, { splitKeys });
     await untilTrue("the third node leads all regions", async () => (await metric(third, "leaders")) === 3);
+  });
+
+  it("begins a cluster of several nodes only after initNode, which a restart does not repeat", async () => {
+    const node = await threeNodes();
+    const refusal = { code: "DISK_LOST", message: /call initNode\(options\) once.*volumes are mounted/ };
+    initializes = false;
+    await assert.rejects(node(0), refusal);
+    initializes = true;
+    await (await node(0)).close();
+    initializes = false;
+    await (await node(0)).close();
+    for (const folder of ["db", "raft"]) rmSync(at(folder), { recursive: true });
+    await assert.rejects(node(0), refusal);
+  });
+
+  it("refuses initNode for a node that has run, and under PD", async () => {
+    await (await start()).close();
+    const storeEngineOptions = { rocksDBOptions: { dbPath: at("db") }, serverAddress: { port: 1 } };
+    await assert.rejects(initNode({ storeEngineOptions }), { code: "ALREADY_EXISTS" });
+    const placementDriverOptions = { fake: false, initialPdServerList: `${IP}:2` };
+    await assert.rejects(initNode({ storeEngineOptions, placementDriverOptions, insecure: true }), /rheactl init/);
   });
 
   it("refuses to start empty when nodes without PD have exchanged addresses @slow", async () => {

@@ -22,6 +22,7 @@ import { grpcNet } from "@rhea/rpc";
 import { HandlerQueue } from "../handlers.js";
 import { parseOptions, settingsOf, type EmbedOptions, type NodeClient } from "../options.js";
 import { planNode, type NodePlan } from "../plan.js";
+import { lockFolders, markNew } from "./folders.js";
 import type { NodeHealth } from "./node-status.js";
 import { startNode } from "./start-node.js";
 
@@ -49,6 +50,20 @@ export interface EmbeddedRhea extends NodeClient {
  */
 export function readOptions(file: string): EmbedOptions {
   return parseOptions(file, readUserFile(file), expandHome);
+}
+
+/**
+ * Prepares the empty folders of one node of a new cluster that has several nodes and no PD. {@link embed} refuses empty
+ * folders otherwise, because an unmounted volume looks the same. Call it once for each node, and never at each start.
+ *
+ * @throws RheaError ALREADY_EXISTS if the node has run before; INVALID_CONFIG, also under PD; LOCKED; DISK_FAILED.
+ */
+export async function initNode(options: EmbedOptions): Promise<void> {
+  const plan = planNode(settingsOf(options, expandHome));
+  if (plan.kind === "pd")
+    throw new RheaError("INVALID_CONFIG", "initNode: a node under PD needs no preparation: run rheactl init once");
+  const folders = await lockFolders(plan);
+  await markNew(folders).finally(() => folders.release());
 }
 
 /**

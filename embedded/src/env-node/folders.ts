@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { link, mkdir, open, readdir, readFile, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
-import { dirname, isAbsolute, join } from "node:path";
+import { basename, dirname, isAbsolute, join } from "node:path";
 import { fileAdvice, isProgramError, RheaError } from "@rhea/common";
 import { lockDirectory, nodeDisk, type DirectoryLock } from "@rhea/common/env-node";
 import { identityIn } from "@rhea/store";
@@ -11,6 +11,8 @@ import { layoutText, requireSameLayout, type FixedPlan, type NodePlan } from "..
 
 const LAYOUT_FILE = "layout.json";
 const NAME_FILE = "name";
+/** An empty file, from `initNode` until the node's first start. */
+const NEW_FILE = "new";
 const IDENTITY_FILE = "data/identity.json";
 const KEY_FILE = "cluster.key";
 const KEY_BYTES = 32;
@@ -103,6 +105,26 @@ async function isLocked(folder: string): Promise<boolean> {
     if (RheaError.from(error).code === "LOCKED") return true;
     throw error;
   }
+}
+
+/** Lets the node's next start begin a cluster. Throws ALREADY_EXISTS if it has data, or DISK_FAILED. */
+export function markNew({ dataDir, logDir }: Folders): Promise<void> {
+  return withDiskErrorAdvice("dbPath must be a writable folder", async () => {
+    const used = [join(dataDir, IDENTITY_FILE), join(logDir, basename(IDENTITY_FILE))].find((file) => existsSync(file));
+    if (used !== undefined)
+      throw new RheaError("ALREADY_EXISTS", `initNode: this node has run before (${used}): start it with embed alone`);
+    await createOnce(join(dataDir, NEW_FILE), "");
+  });
+}
+
+export const isMarkedNew = ({ dataDir }: Folders): boolean => existsSync(join(dataDir, NEW_FILE));
+
+/** For a node whose store has started. Throws DISK_FAILED. */
+export function unmarkNew({ dataDir }: Folders): Promise<void> {
+  return withDiskErrorAdvice("dbPath must be a writable folder", async () => {
+    await rm(join(dataDir, NEW_FILE), { force: true });
+    await nodeDisk.syncDir(dataDir);
+  });
 }
 
 /** Returns the store's name. A default name is random, because hosts and ports are reused. Throws DISK_FAILED. */

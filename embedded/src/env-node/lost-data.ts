@@ -20,8 +20,9 @@ export function withNodeAdvice(error: RheaError, plan: NodePlan, folders: Folder
         "That restores its replicas from the other nodes, so keep a copy of the folders if most of those are lost too"
       : "this node cannot rejoin without PD: while the other nodes have a quorum, copy the keys to a new cluster, " +
         'with the program under "Move keys between modes" in the README of @rhea/embedded. Otherwise see its "Handle failures"';
+  const isUnused = plan.kind === "fixed" && plan.fakePd.initialState === "existing" && storeId === 0;
   const message =
-    `embed: ${cause}. ` +
+    `embed: ${cause}. ${isUnused ? "To begin a new cluster, call initNode(options) once for each node. Otherwise: " : ""}` +
     `Check dbPath and raftDataPath, and that their volumes are mounted. If the data are lost, ${remedy}`;
   return new RheaError(error.code, message, { cause: error, details: error.details });
 }

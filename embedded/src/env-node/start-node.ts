@@ -16,7 +16,7 @@ import { KillSwitch } from "../kill-switch.js";
 import { killableDisk, killableNet, openKillableKv } from "../killable-env.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
 import type { NodePlan } from "../plan.js";
-import { defaultKeyFile, lockFolders, storeName, type Folders } from "./folders.js";
+import { defaultKeyFile, isMarkedNew, lockFolders, storeName, unmarkNew, type Folders } from "./folders.js";
 import { recordedStoreId, withNodeAdvice } from "./lost-data.js";
 import { NodeStatus } from "./node-status.js";
 
@@ -92,7 +92,7 @@ export async function startNode(plan: NodePlan, dependencies: NodeDependencies):
     }
     const { clusterId, storeId } = store.identity;
     Object.assign(current, { address: store.registered.address, clusterId, storeId });
-    started.resolve();
+    unmarkNew(folders).then(() => started.resolve(), onFatal);
   };
   const shutdown = stopping.promise.then(() => "close()");
   const parts = { ...dependencies, procedures, folders, local, status, killSwitch };
@@ -141,9 +141,12 @@ async function runStore(plan: NodePlan, run: StoreRun): Promise<void> {
     connectAdmin({ ...plan.client, pd: config.pd, clusterId: config.clusterId }, { net: via });
   const admins = { asStore: adminOn(pdNet), asClient: adminOn(clientNet) };
   const joining = { name, ...admins, scheduler: killSwitch.scheduler, hasStarted, onFatal: run.onFatal };
+  const isNew = isMarkedNew(folders);
   await superviseStore(config, {
     ...passedOn,
-    ...(plan.kind === "pd" ? { fakePd: undefined, ...joinHooks(plan, joining) } : { fakePd: plan.fakePd }),
+    ...(plan.kind === "pd"
+      ? { fakePd: undefined, ...joinHooks(plan, joining) }
+      : { fakePd: isNew ? { ...plan.fakePd, initialState: "new" } : plan.fakePd }),
     statusAddress: "",
     hasOnePort: true,
     avoidsLeaders: plan.avoidsLeaders,

@@ -42,8 +42,8 @@ export const PD_CONFIG = {
     type: "string",
     values: ["new", "existing", "lost"],
     doc:
-      'what an empty dataDir means: "new" a first start, "existing" a lost disk, "lost" that all members\' disks are lost: rheactl pd rebuild follows; ' +
-      "default: a first start, unless stores with data connect within 4 s",
+      'what an empty dataDir means: "new" a first start, which a supervisor must not repeat, "existing" a lost disk, "lost" that all members\' disks are lost: rheactl pd rebuild follows; ' +
+      "default: PD waits for rheactl init",
   },
   awaitRestore: {
     type: "boolean",

@@ -64,7 +64,7 @@ describe("startPd", () => {
   }
 
   it("logs the proof when it tells a store that its peer is no member", async () => {
-    const rpc = await start("--replicas", "1");
+    const rpc = await start("--replicas", "1", "--initial-state", "new");
     const { firstId: storeId } = await rpc.unary(PdMethods.AllocId, { header, count: 4 }, deadline);
     const [regionId, peerId, leader] = [storeId + 1, storeId + 2, { peerId: storeId + 3, storeId }];
     const { store, region } = founder(storeId);
@@ -79,6 +79,32 @@ describe("startPd", () => {
     assert.deepEqual(orders, [{ level: "info", storeId, regionId, peerId, ...epoch, members: `${leader.peerId}` }]);
   });
 
+  it("admits no store after an empty start until it is initialized, however often it restarts @slow", async () => {
+    for (const flags of [[], [], ["--initial-state", "existing"]]) {
+      const rpc = await start(...flags);
+      await assert.rejects(rpc.unary(PdMethods.AllocId, { header }, deadline), { code: "NOT_BOOTSTRAPPED" });
+      await stop();
+    }
+    for (const wasInitialized of [false, true]) {
+      const rpc = await start();
+      assert.equal((await rpc.unary(PdMethods.InitCluster, { header }, deadline)).wasInitialized, wasInitialized);
+      assert.equal((await rpc.unary(PdMethods.AllocId, { header }, deadline)).count, 1);
+      await stop();
+    }
+  });
+
+  it("needs no init after a start with --initial-state new or --await-restore @slow", async () => {
+    for (const flags of [["--initial-state", "new"], ["--await-restore"]]) {
+      // The first start shows that the flags end a wait, and the last that it stays ended.
+      await start().then(stop);
+      for (const given of [flags, []]) {
+        assert.equal((await (await start(...given)).unary(PdMethods.AllocId, { header }, deadline)).count, 1);
+        await stop();
+      }
+      rmSync(at("pd"), { recursive: true });
+    }
+  });
+
   it("shows paused scheduling on /debug/cluster under both names", async () => {
     await start("--schedule.is-paused");
     const response = await fetch(`http://${pd?.statusAddress ?? ""}/debug/cluster`);
@@ -87,7 +113,7 @@ describe("startPd", () => {
   });
 
   it("bootstraps a cluster over the network and knows it after a restart @slow", async () => {
-    let rpc = await start("--replicas", "1");
+    let rpc = await start("--replicas", "1", "--initial-state", "new");
     const info = await rpc.unary(PdMethods.ClusterInfo, {}, deadline);
     assert.equal(info.bootstrapped, false);
     assert.equal(info.members[0]?.address, pd?.address);

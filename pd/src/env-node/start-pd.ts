@@ -19,9 +19,6 @@ import type { PD_CONFIG } from "./config-schema.js";
 import { loadPlugins } from "./load-plugins.js";
 import { statusPages } from "./status-pages.js";
 
-/** Longer than a running store takes to give up a call to a host that was down, and to call again. */
-const BOOTSTRAP_DELAY_MS = 4_000;
-
 /** The values of `rhea-pd`'s keys. */
 export type PdConfig = ConfigOf<typeof PD_CONFIG>;
 
@@ -76,10 +73,16 @@ export function memberConfigOf(config: PdConfig, logger: Logger): MemberConfig {
     copyOf: config.copyOf.map(Number),
     isExpected: config.initialState === "existing",
     beginsWithoutRecords: config.initialState === "lost",
-    bootstrapDelayMs: config.initialState === undefined ? BOOTSTRAP_DELAY_MS : 0,
+    init: initModeOf(config),
     version: VERSION,
     featureLevel: FEATURE_LEVEL,
   };
+}
+
+/** A cluster that awaits a restore serves nobody before that, which a restart does not repeat either. */
+function initModeOf({ initialState, awaitRestore }: PdConfig): MemberConfig["init"] {
+  if (initialState === "new" || awaitRestore) return "done";
+  return initialState === undefined ? "await" : undefined;
 }
 
 /**

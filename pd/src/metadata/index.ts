@@ -11,6 +11,6 @@ export { FIRST_MEMBER, markReady, openMemberIdentity, setMemberId, verifyMemberI
 export type { MemberIdentity } from "./member-identity.js";
 export { MemoryMetadata } from "./memory-metadata.js";
 export type { MetadataEntry, MetadataStore } from "./metadata-store.js";
-export { Records } from "./records.js";
+export { FIRST_ID, Records } from "./records.js";
 export type { PersistedState } from "./records.js";
 export { WriteBehind } from "./write-behind.js";

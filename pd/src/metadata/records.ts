@@ -38,8 +38,10 @@ const CONFIG_KEY = "config";
 const IDS_KEY = "ids";
 const FEATURE_KEY = "feature";
 const LOSS_KEY = "loss";
+/** An empty record. */
+const AWAITS_INIT_KEY = "awaits-init";
 /** The first id that is allocated: 1 is PD's own group. `moveIdEnd` takes it to mean that no record exists. */
-const FIRST_ID = 2;
+export const FIRST_ID = 2;
 
 /** Regions per write: far below the message size limit. */
 const BATCH = 1000;
@@ -66,6 +68,8 @@ export interface PersistedState {
   readonly featureLevel: number;
   /** The marker of a metadata loss, with the progress of its rebuild. Undefined if the metadata was never lost. */
   readonly loss: PdLoss | undefined;
+  /** PD has started empty, and nobody has said yet that the cluster is new. */
+  readonly awaitsInit: boolean;
 }
 
 /**
@@ -115,6 +119,7 @@ export class Records {
       members: await this.members(),
       featureLevel,
       loss: loss === undefined ? undefined : PdLoss.decode(loss),
+      awaitsInit: (await one(AWAITS_INIT_KEY)) !== undefined,
     };
   }
 
@@ -143,6 +148,11 @@ export class Records {
 
   async saveLoss(loss: PdLoss): Promise<void> {
     await this.#put([{ key: LOSS_KEY, value: PdLoss.encode(loss).finish() }]);
+  }
+
+  async saveAwaitsInit(awaitsInit: boolean): Promise<void> {
+    if (awaitsInit) await this.#put([{ key: AWAITS_INIT_KEY, value: new Uint8Array() }]);
+    else await this.#delete([AWAITS_INIT_KEY]);
   }
 
   /** Puts these regions in the place of all that are recorded. */

@@ -29,7 +29,7 @@ import {
   type MemberIdentity,
 } from "../metadata/index.js";
 import type { Plugins } from "../plugins/index.js";
-import { createPd, type Pd } from "../service/index.js";
+import { createPd, type InitMode, type Pd } from "../service/index.js";
 
 export interface MemberConfig extends PortsConfig {
   /** Undefined: that of the directory, of the members that it joins, or a new one. */
@@ -51,8 +51,8 @@ export interface MemberConfig extends PortsConfig {
    * false.
    */
   readonly beginsWithoutRecords?: boolean;
-  /** How long a PD without stores waits for those of an existing cluster before it admits a new one. Default 0. */
-  readonly bootstrapDelayMs?: number;
+  /** Default: an empty directory begins a new cluster. */
+  readonly init?: InitMode | undefined;
   /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
   readonly awaitRestore?: boolean | undefined;
   readonly settings: ClusterSettings;
@@ -258,7 +258,7 @@ async function serve(
     checkAuthorities,
     awaitRestore: config.awaitRestore,
     hasRandomId: config.clusterId === undefined,
-    bootstrapDelayMs: config.bootstrapDelayMs,
+    init: config.init,
     beginsWithoutRecords: config.beginsWithoutRecords === true,
   });
   closers.keep(member);

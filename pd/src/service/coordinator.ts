@@ -71,6 +71,8 @@ export class Coordinator {
   readonly clusterId: number;
   readonly logger: Logger;
   readonly leadingSinceMs: number;
+  /** PD has started empty, and nobody has said yet that the cluster is new. */
+  awaitsInit: boolean;
   isBootstrapped: boolean;
   /** The Unix time at which the cluster began empty. 0 before that, and after a rebuild of the records. */
   bootstrappedAtMs: number;
@@ -89,6 +91,7 @@ export class Coordinator {
     this.logger = logger;
     const reportLogger = rateLimitedLogger(logger, options.clock); // for what a store's reports can cause
     const overrides = sanitizeOverrides(options.settings, persisted.config);
+    this.awaitsInit = persisted.awaitsInit;
     this.isBootstrapped = persisted.bootstrap !== undefined;
     this.bootstrappedAtMs = persisted.bootstrap?.firstRegion ? persisted.bootstrap.createdAt : 0;
     const nowMs = (this.leadingSinceMs = this.nowMs());

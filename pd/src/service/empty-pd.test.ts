@@ -24,7 +24,6 @@ async function start(more: Partial<PdOptions> = {}) {
     logger: silentLogger,
     metadata: new MemoryMetadata(),
     hasRandomId: true,
-    bootstrapDelayMs: 4_000,
     ...more,
   });
   const net = new TestNet(time, 0);
@@ -46,6 +45,7 @@ async function start(more: Partial<PdOptions> = {}) {
   return {
     time,
     bootstrap,
+    init: () => time.finish(channel.unary(PdMethods.InitCluster, { header: OWN }, LIMIT)),
     formerStoreCalls: async (hasHistory = true) => {
       const request = { header: FORMER, store: storeOf(2, "old"), hasHistory };
       await assert.rejects(time.finish(channel.unary(PdMethods.PutStore, request, LIMIT)), {
@@ -59,12 +59,11 @@ async function start(more: Partial<PdOptions> = {}) {
 }
 
 describe("an empty PD that has chosen its own cluster id", () => {
-  it("admits no new store that comes just before one with another cluster's data", async () => {
-    const { time, bootstrap, formerStoreCalls } = await start();
-    const refused = assert.rejects(bootstrap(), { code: /PD_RECORDS_LOST|PD_NOT_LEADER/ });
-    await time.advance(3_200);
+  it("admits no new store before its init, and refuses that once a store with another cluster's data has called", async () => {
+    const { time, bootstrap, formerStoreCalls, init } = await start({ init: "await" });
+    await assert.rejects(time.finish(bootstrap()), { code: "NOT_BOOTSTRAPPED", message: /rheactl init/ });
     await formerStoreCalls();
-    await time.finish(refused);
+    await assert.rejects(init(), LOST);
     await assert.rejects(time.finish(bootstrap()), LOST);
   });
 
@@ -84,7 +83,7 @@ describe("an empty PD that has chosen its own cluster id", () => {
   });
 
   it("is rebuilt as a new cluster only when those stores have stopped, and then ignores them", async () => {
-    const { time, bootstrap, formerStoreCalls, rebuild } = await start();
+    const { time, bootstrap, formerStoreCalls, rebuild } = await start({ init: "await" });
     await formerStoreCalls();
     await time.advance(60_000);
     await formerStoreCalls();

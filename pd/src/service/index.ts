@@ -6,3 +6,4 @@
 export { Coordinator } from "./coordinator.js";
 export { createPd } from "./pd.js";
 export type { Pd, PdOptions, Readiness } from "./pd.js";
+export type { InitMode } from "./init.js";

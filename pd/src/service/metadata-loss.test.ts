@@ -289,7 +289,12 @@ describe("PD that lost its records", () => {
 
   it("takes no replica away because the replica count was lost with the records @slow", async () => {
     const { sim } = await VirtualCluster.settled(5, 4);
-    await setClusterConfig(sim.leading, { header, config: overWire(ClusterConfig, { replicas: 5 }), restoreEpoch: 0 }, undefined, 0);
+    await setClusterConfig(
+      sim.leading,
+      { header, config: overWire(ClusterConfig, { replicas: 5 }), restoreEpoch: 0 },
+      undefined,
+      0,
+    );
     await sim.time.advance(120_000);
     assert.ok(sim.isHealthy(5));
     await sim.wipePd();

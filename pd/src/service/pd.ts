@@ -6,13 +6,11 @@
  * serves from memory. Stepping down closes the coordinators and their `Records`, so that a handler that is still
  * running cannot write into a later term.
  */
-import { RheaError, sleep, type Environment, type RpcServer, type TimerHandle, type Caller } from "@rhea/common";
+import { RheaError, type Environment, type RpcServer, type TimerHandle, type Caller } from "@rhea/common";
 import {
   DRILL_MARK,
   PdMethods,
   RevocationList,
-  type AllocIdRequest,
-  type AllocIdResponseInit,
   type ClusterInfoResponseInit,
   type GuestsResponseInit,
   type PdGuestRecord,
@@ -32,6 +30,7 @@ import { Coordinator } from "./coordinator.js";
 import type { Guest } from "./guest.js";
 import { Guests } from "./guests.js";
 import { serveHeartbeats } from "./heartbeats.js";
+import { initCluster, requireInitialized, withInitMode, type InitMode } from "./init.js";
 import { addMember, announceMember, getMembers, removeMember, transferPdLeader } from "./members-api.js";
 import { waitForNewLeader } from "./new-leader-wait.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
@@ -76,8 +75,8 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   readonly beginsWithoutRecords?: boolean;
   /** Whether `clusterId` was not configured, so that stores with another may be this PD's own. Default false. */
   readonly hasRandomId?: boolean;
-  /** How long a PD without stores waits for those of an existing cluster before it admits a new one. Default 0. */
-  readonly bootstrapDelayMs?: number | undefined;
+  /** Default: empty metadata is a new cluster's, and a wait that has begun goes on. */
+  readonly init?: InitMode | undefined;
   /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
   readonly awaitRestore?: boolean | undefined;
   /** Announces this member's address, because it has no leader or its record is outdated. */
@@ -247,10 +246,11 @@ class PdMember implements Pd {
       this.#handle(request, async (pd) => ({ epoch: await pd.restoreGate.claim(request) })),
     );
     server.unary(m.RaiseTimestamps, (request) => this.#handle(request, (pd) => raiseTimestamps(pd, request)));
-    server.unary(m.AllocId, (request) => this.#handle(request, (pd) => this.#allocId(pd, request)));
+    server.unary(m.AllocId, (request) => this.#handle(request, (pd) => allocId(pd, request)));
     server.unary(m.PutStore, (request) =>
-      this.#withConfirmedRefusal(request, () => this.#handle(request, (pd) => putStore(pd, request))),
+      this.#withConfirmedRefusal(request, () => this.#handleWithRecords(request, (pd) => putStore(pd, request))),
     );
+    server.unary(m.InitCluster, (request) => this.#handleWithRecords(request, initCluster));
     unguarded.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, served, leading, onThrown));
     unguarded.stream(m.Timestamps, (stream) =>
       serveTimestamps(stream, async (request, isWanted) => {
@@ -319,15 +319,6 @@ class PdMember implements Pd {
     };
   }
 
-  /** The first id goes to the store that will bootstrap, so this is where an empty PD waits for stores with data. */
-  async #allocId(pd: Coordinator, request: AllocIdRequest): Promise<AllocIdResponseInit> {
-    const { bootstrapDelayMs = 0, scheduler } = this.#options;
-    const waitMs = pd.leadingSinceMs + bootstrapDelayMs - pd.nowMs();
-    if (waitMs > 0 && pd === this.#leading && pd.cluster.stores.all().length === 0) await sleep(scheduler, waitMs);
-    pd.loss.requireRecords();
-    return allocId(pd, request);
-  }
-
   /** A follower knows guests by its records, so that it can tell them where the leader is. */
   async #guestRecord(clusterId: number): Promise<PdGuestRecord | undefined> {
     if (this.#guests !== undefined) return this.#guests.recordOf(clusterId);
@@ -377,8 +368,16 @@ class PdMember implements Pd {
     }
   }
 
-  /** As {@link PdMember.#handleAlways}, by a PD that has its records; else PD_RECORDS_LOST. */
+  /** As {@link PdMember.#handleWithRecords}, for a cluster that has been initialized; else NOT_BOOTSTRAPPED. */
   #handle<T>(request: RequestWithHeader, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
+    return this.#handleWithRecords(request, (coordinator) => {
+      requireInitialized(coordinator);
+      return work(coordinator);
+    });
+  }
+
+  /** As {@link PdMember.#handleAlways}, by a PD that has its records; else PD_RECORDS_LOST. */
+  #handleWithRecords<T>(request: RequestWithHeader, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
     return this.#handleAlways(request, async (coordinator) => {
       coordinator.loss.requireRecords();
       const response = await work(coordinator);
@@ -484,7 +483,7 @@ class PdMember implements Pd {
     const records = (this.#records = new Records(metadata));
     try {
       await metadata.confirmLeadership();
-      const loaded = await records.load(clock.monotonicMs());
+      const loaded = await withInitMode(records, await records.load(clock.monotonicMs()), this.#options);
       const guests = await records.guests();
       const loss = this.#initialLoss(loaded);
       if (loss !== undefined) await records.saveLoss(loss);

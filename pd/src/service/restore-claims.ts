@@ -1,6 +1,6 @@
 /**
  * Decides which runs of a restore may write (docs/internals/counters.md, Restore epochs). Pure. A run takes an epoch
- * when it starts, and claims its key range before it writes. Of two runs with overlapping ranges, the higher epoch wins.
+ * when it starts, and claims its key range before it writes. Where ranges overlap, the higher epoch wins.
  */
 import { overlaps, toLatin1, type KeyRange } from "@rhea/common";
 import { supersededRestoreError, type RestoreClaim } from "@rhea/proto";

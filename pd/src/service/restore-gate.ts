@@ -6,7 +6,14 @@ import { RheaError, TaskQueue } from "@rhea/common";
 import { CHECK_GATE, DRILL_MARK, PrimaryCheck, RESTORE_EPOCH_LEVEL, RestoreStep } from "@rhea/proto";
 import type { ClaimRestoreRequest, PdBootstrapRecord, RestoreClaim, SetRestoreRequest } from "@rhea/proto";
 import type { IdAllocator, Records } from "../metadata/index.js";
-import { activeEpochs, hasFinished, requireActive, withClaim, withoutAnyClaim, withoutClaim } from "./restore-claims.js";
+import {
+  activeEpochs,
+  hasFinished,
+  requireActive,
+  withClaim,
+  withoutAnyClaim,
+  withoutClaim,
+} from "./restore-claims.js";
 import type { SessionTable } from "./sessions.js";
 
 const MAX_BACKUP_LENGTH = 4_096;
@@ -51,7 +58,12 @@ export class RestoreGate {
   get effective(): RestoreState & { readonly primaryCheck: PrimaryCheck; readonly restoreEpochs: number[] } {
     const { primaryCheck } = this.#pd.sessions;
     const closed = primaryCheck === PrimaryCheck.CHECK_PENDING ? CHECK_GATE : null;
-    return { ...this.#state, restore: this.#state.restore ?? closed, primaryCheck, restoreEpochs: activeEpochs(this.#claims) };
+    return {
+      ...this.#state,
+      restore: this.#state.restore ?? closed,
+      primaryCheck,
+      restoreEpochs: activeEpochs(this.#claims),
+    };
   }
 
   /** Adopts a state that is durable, and notifies the stores. */

@@ -118,6 +118,9 @@ export const WRITES: Record<Write, (records: Records) => Promise<unknown>> = {
   writeAsGuest: ({ metadata }) =>
     new GuestMetadata(metadata, GUEST.clusterId).put([{ key: "config", value: Buffer.of() }]),
   purgeGuest: (records) => records.purgeGuest(GUEST.clusterId),
+  async saveAwaitsInit(records) {
+    for (const awaitsInit of [true, false, true]) await records.saveAwaitsInit(awaitsInit);
+  },
   timestamps({ metadata }) {
     const { clock, scheduler } = new VirtualTime();
     return new TimestampOracle({ clock, scheduler, metadata, onWindow: () => undefined }).raiseTo(2e12);

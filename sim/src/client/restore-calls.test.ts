@@ -117,7 +117,9 @@ describe("the restore gate", function () {
     const { cluster, client, finish, restartPd } = await start();
     const begin = async (prefix: string) => {
       const restoreEpoch = await finish(client.admin.newRestoreEpoch());
-      await finish(client.admin.claimRestore(restoreEpoch, { start: Buffer.from(prefix), end: Buffer.from(`${prefix}~`) }));
+      await finish(
+        client.admin.claimRestore(restoreEpoch, { start: Buffer.from(prefix), end: Buffer.from(`${prefix}~`) }),
+      );
       return createClient({ pd: cluster.pd, restoreEpoch }, processEnvironment(cluster, `run-${restoreEpoch}`));
     };
     const [one, beside] = [await begin("k"), await begin("x")];

@@ -115,6 +115,7 @@ export const METHOD_RULES: ReadonlyMap<string, Rule<unknown>> = new Map([
     SetClusterConfig: fields("config"),
     ChangeUser: fields("put", "remove"),
     SetRestore: fields("backup", "end", "force", "hasStandby", "isDrill"),
+    InitCluster: () => ({}),
     ClaimRestore: fields("step", "epoch"),
     RaiseTimestamps: fields("physicalMs"),
     DrainStore: ofStore,

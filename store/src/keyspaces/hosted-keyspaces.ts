@@ -32,7 +32,10 @@ export class HostedKeyspaces implements RegionKeyspaces {
     options: StoreEngineOptions,
     ranges: RangeIndex<Region>,
     admission: AdmissionController,
-    cluster: Pick<Host, "isRestoring" | "restoreEpochs" | "isFenced" | "featureLevel" | "diskTimes" | "slowCalls" | "slowCause">,
+    cluster: Pick<
+      Host,
+      "isRestoring" | "restoreEpochs" | "isFenced" | "featureLevel" | "diskTimes" | "slowCalls" | "slowCause"
+    >,
   ) {
     this.#indexFiles = new IndexFiles(options.env, options.indexDirectory ?? `${options.snapshotDirectory}-indexes`);
     const onCallEnded = this.calls.count.bind(this.calls);

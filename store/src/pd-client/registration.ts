@@ -57,8 +57,8 @@ export async function registerStore(
 }
 
 /**
- * Repeats `attempt` for as long as PD has lost its metadata: an administrator rebuilds it, and nothing is wrong with
- * this store.
+ * Repeats `attempt` for as long as PD has lost its metadata or has yet to be initialized: an administrator sees to
+ * that, and nothing is wrong with this store.
  */
 export async function whenPdHasRecords(
   pd: Pick<PdChannel, "pause">,
@@ -66,7 +66,7 @@ export async function whenPdHasRecords(
   onWait: (why: string) => void,
 ): Promise<void> {
   await retry(attempt, {
-    isRetryable: ({ code }) => code === "PD_RECORDS_LOST",
+    isRetryable: ({ code }) => code === "PD_RECORDS_LOST" || code === "NOT_BOOTSTRAPPED",
     beforeRetry({ message }) {
       onWait(message);
       return pd.pause(RECORDS_POLL_MS);

@@ -78,7 +78,7 @@ export function parseFakePd(file: string, text: string): FakePd {
     };
   });
   requireDistinctVoters(regions, fail);
-  const initialState = top["initialState"] ?? "new";
+  const initialState = top["initialState"] ?? "existing";
   if (initialState !== "new" && initialState !== "existing")
     return fail('initialState is neither "new" nor "existing"');
   return { clusterId: id(top["clusterId"] ?? 1, "clusterId"), stores, regions, initialState };

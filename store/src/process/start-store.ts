@@ -513,7 +513,7 @@ async function makeIdentity(
   if (hasRegions || fakePd?.initialState === "existing") {
     throw new RheaError(
       "DISK_LOST",
-      `${config.dataDir} has no identity but ${hasRegions ? "holds regions" : "the store is said to exist already"}: replace it under a new name`,
+      `${config.dataDir} has no identity but ${hasRegions ? "holds regions" : "the store is not said to be new"}: replace it under a new name`,
     );
   }
   if (pd !== undefined) {

@@ -84,13 +84,11 @@ func TestCallsShareBatchesAndDoNotWaitForOneThatHangs(t *testing.T) {
 	var answered, stopped sync.WaitGroup
 	for i := range 1000 {
 		answered.Add(1)
-		stopped.Add(1)
-		go func() {
-			defer stopped.Done()
+		stopped.Go(func() {
 			if _, err := kv.Get(hanging, "hangs"); !errors.Is(err, context.Canceled) {
 				t.Errorf("a hanging get: %v", err)
 			}
-		}()
+		})
 		go func() {
 			defer answered.Done()
 			if entry, err := kv.Get(t.Context(), strconv.Itoa(i)); string(entry.Value) != fmt.Sprint("/v1/kv/", i) {
@@ -136,7 +134,7 @@ func TestEachCallSendsTheTraceparentOfItsContext(t *testing.T) {
 		ctx := context.WithValue(t.Context(), name{}, given)
 		kv.Get(ctx, "k")
 		alone := <-sent
-		kv.Put(ctx, "k", nil)
+		kv.Put(ctx, "k", []byte{})
 		batched := <-sent
 		if given == valid && (alone != valid+"|" || !strings.HasPrefix(batched, "|PUT /v1/kv/k 0 traceparent:"+valid+" session:")) ||
 			given != valid && (alone != "|" || !strings.HasPrefix(batched, "|PUT /v1/kv/k 0 session:")) {

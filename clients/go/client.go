@@ -39,7 +39,6 @@ type Config struct {
 type Client struct {
 	endpoints   []string
 	failures    atomic.Uint64 // selects the endpoint
-	wasAccepted atomic.Bool   // by any gateway
 	credentials credentials
 	http        *http.Client
 	timeout     time.Duration
@@ -63,10 +62,10 @@ func New(config Config) (*Client, error) {
 			return nil, err
 		}
 	}
-	if config.Timeout < 0 {
-		return nil, invalid("Config.Timeout is negative")
-	}
 	c := &Client{timeout: cmp.Or(config.Timeout, 30*time.Second), logger: cmp.Or(config.Logger, slog.Default())}
+	if err := requireUnit("a Config.Timeout", c.timeout); err != nil {
+		return nil, err
+	}
 	c.traceparent = config.Traceparent
 	c.trace, c.calls.client, c.renewals.client, c.lockWaiters.queues = config.Trace, c, c, map[string]*lockQueue{}
 	for _, endpoint := range config.Endpoints {

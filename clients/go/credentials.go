@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -69,9 +68,8 @@ func (dir credentials) dialTLS(ctx context.Context, network, address string) (ne
 	}
 	config := &tls.Config{}
 	if ca != nil {
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(ca) {
-			return nil, fmt.Errorf("%s/ca.crt has no PEM certificate", dir)
+		if err := trust(config, ca); err != nil {
+			return nil, fmt.Errorf("%s/ca.crt: %w", dir, err)
 		}
 	}
 	if cert != nil {

@@ -22,6 +22,7 @@ var (
 	// ErrLockHeld means that somebody else holds the lock.
 	ErrLockHeld = errors.New("rhea: the lock is held")
 	// ErrQuotaExceeded means that the user stores more than its quota. Reads, deletes, renewals and releases still work.
+	// The error is also ErrOutcomeUnknown, because a proxy may have sent an earlier copy of the write.
 	ErrQuotaExceeded = errors.New("rhea: quota exceeded")
 	// ErrLeaseLost means that a lock, or a key that was kept alive, can no longer be relied on.
 	ErrLeaseLost = errors.New("rhea: the lease is lost")

@@ -54,7 +54,7 @@ func TestKeepAliveDoesNotDenyItsWriteIfTheFirstRenewalFails(t *testing.T) {
 		}
 		http.Error(w, `{"code":"PERMISSION_DENIED","status":403}`, http.StatusForbidden)
 	})
-	if _, err := kv.KeepAlive(t.Context(), "k", nil, ttl); !errors.Is(err, ErrOutcomeUnknown) {
+	if _, err := kv.KeepAlive(t.Context(), "k", []byte{}, ttl); !errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("KeepAlive: %v", err)
 	}
 }

@@ -1,9 +1,11 @@
 package rhea
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/url"
 	"strconv"
 	"time"
@@ -30,7 +32,41 @@ type PutOption interface{ apply(*request) }
 type parameter struct{ name, value string }
 
 func (p parameter) apply(r *request) { r.query.Add(p.name, p.value) }
-func (c Condition) apply(r *request) { c(r) }
+
+func (c Condition) apply(r *request) {
+	if c == nil {
+		r.refusal = invalid("a Condition is nil: leave it out to write unconditionally")
+		return
+	}
+	c(r)
+}
+
+// duration is a parameter in milliseconds.
+type duration struct {
+	name  string
+	value time.Duration
+}
+
+func (d duration) apply(r *request) {
+	r.refusal = cmp.Or(r.refusal, requireUnit("a TTL", d.value))
+	r.query.Add(d.name, formatMs(d.value))
+}
+
+// requireUnit catches a bare number, which Go takes for nanoseconds.
+func requireUnit(what string, value time.Duration) *Error {
+	if value < time.Millisecond {
+		return invalid("%s of %v is below 1ms: give it a unit, as in 30*time.Second", what, value)
+	}
+	return nil
+}
+
+// requireValue refuses nil, which an unset variable, a failed read and a list with KeysOnly all give.
+func requireValue(key string, value []byte) *Error {
+	if value == nil {
+		return invalid("the value for key %q is nil: an empty value is []byte{}", key)
+	}
+	return nil
+}
 
 // IfVersion requires the key to have this version.
 func IfVersion(version Version) Condition {
@@ -40,8 +76,8 @@ func IfVersion(version Version) Condition {
 // IfAbsent requires the key not to exist.
 func IfAbsent() Condition { return func(r *request) { r.header.Set("If-None-Match", "*") } }
 
-// WithTTL makes the key expire.
-func WithTTL(ttl time.Duration) PutOption { return parameter{"ttlMs", formatMs(ttl)} }
+// WithTTL makes the key expire. The TTL is at least a millisecond.
+func WithTTL(ttl time.Duration) PutOption { return duration{"ttlMs", ttl} }
 
 // KeepTTL leaves the key's expiry as it is. The put fails with [ErrNotFound] if the key does not exist.
 func KeepTTL() PutOption { return parameter{"keepTtl", "true"} }
@@ -71,18 +107,19 @@ func (c *Client) get(ctx context.Context, r *request) (Entry, error) {
 }
 
 // Put writes a key and returns its new version. By default the key becomes permanent, but with [IfVersion] it keeps
-// its expiry.
+// its expiry. The value must not be nil: an empty one is []byte{}.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
 	return c.put(ctx, keyRequest("PUT", "kv", key), value, options)
 }
 
 func (c *Client) put(ctx context.Context, r *request, value []byte, options []PutOption) (Version, error) {
-	if err := requireValue(r.key, value); err != nil {
-		return "", err
-	}
+	r.refusal = requireValue(r.key, value)
 	// A batch may still be copying the body after a call has failed.
 	r.body = append(r.body, value...)
 	for _, option := range options {
+		if option == nil {
+			return "", invalid("a PutOption is nil: leave it out")
+		}
 		option.apply(r)
 	}
 	written, err := c.do(ctx, r)
@@ -96,7 +133,7 @@ func (c *Client) put(ctx context.Context, r *request, value []byte, options []Pu
 func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition) error {
 	r := keyRequest("DELETE", "kv", key)
 	for _, condition := range conditions {
-		condition(r)
+		condition.apply(r)
 	}
 	_, err := c.do(ctx, r)
 	return err
@@ -104,6 +141,9 @@ func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition
 
 // DeletePrefix removes all keys with a prefix, which must not be empty. It is atomic only within each region.
 func (c *Client) DeletePrefix(ctx context.Context, prefix string) error {
+	if prefix == "" {
+		return invalid("the prefix is empty, which would delete every key")
+	}
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
 	// The stores deduplicate it for a limited time.
@@ -125,7 +165,8 @@ func (c *Client) post(ctx context.Context, path string, body, result any) (err e
 }
 
 // Update replaces a key's value with the result of change, and keeps its expiry. The argument of change is nil if the
-// key does not exist. It is called again if somebody else writes first, and its error ends the update.
+// key does not exist. It is called again if somebody else writes first, and its error ends the update. So
+// does a nil result, which leaves the key as it is and is an error.
 func (c *Client) Update(ctx context.Context, key string, change func(value []byte) ([]byte, error)) (Entry, error) {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
@@ -153,11 +194,18 @@ func (c *Client) Update(ctx context.Context, key string, change func(value []byt
 }
 
 // Sequence takes count consecutive numbers that no other caller gets, and returns the first. A sequence begins at 0.
+// It ends at 2^53 - 1, and the error has the code SEQUENCE_EXHAUSTED if fewer numbers are left.
 func (c *Client) Sequence(ctx context.Context, name string, count int64) (int64, error) {
-	var block struct{ Start int64 }
+	var block struct{ Start, End int64 }
 	r := keyRequest("POST", "sequences", name)
 	r.result = &block
 	r.query.Set("step", strconv.FormatInt(count, 10))
-	_, err := c.do(ctx, r)
-	return block.Start, err
+	if _, err := c.do(ctx, r); err != nil {
+		return 0, err
+	}
+	// During a rolling upgrade, a store answers with what is left.
+	if block.End-block.Start != count {
+		return 0, newError("SEQUENCE_EXHAUSTED", fmt.Sprintf("sequence %q has fewer than %d numbers left", name, count))
+	}
+	return block.Start, nil
 }

@@ -37,19 +37,8 @@ func (keys Range) request(path string) *request {
 // ListOption changes what a list returns.
 type ListOption struct{ parameter }
 
-// KeysOnly leaves out the values. Each entry's Value is then empty, and puts refuse it.
+// KeysOnly leaves out the values. Each entry's Value is then nil, and puts refuse it.
 func KeysOnly() ListOption { return ListOption{parameter{"keysOnly", "true"}} }
-
-// omitted stands for a value that a list left out. Its address tells it from nil and other empty values, which
-// programs may write.
-var omitted = make([]byte, 0, 1)
-
-func requireValue(key string, value []byte) error {
-	if len(value) == 0 && cap(value) == 1 && &value[:1][0] == &omitted[:1][0] {
-		return invalid("the value for key %q is from a list with KeysOnly, which has no values", key)
-	}
-	return nil
-}
 
 // Reverse lists from the last key to the first.
 func Reverse() ListOption { return ListOption{parameter{"reverse", "true"}} }
@@ -98,9 +87,6 @@ func (c *Client) List(ctx context.Context, keys Range, options ...ListOption) it
 		}
 		err := c.pages(ctx, r, func(next page) bool {
 			for entry := range next.all {
-				if entry.Value == nil {
-					entry.Value = omitted
-				}
 				if !yield(entry, nil) {
 					return false
 				}

@@ -20,7 +20,7 @@ func TestPutsRefuseOnlyTheValuesThatAListLeftOut(t *testing.T) {
 	}
 	defer kv.Close()
 	ctx := context.Background()
-	entries := []Entry{{Key: "nil"}}
+	var entries []Entry
 	for entry, err := range kv.List(ctx, Prefix(""), KeysOnly()) {
 		if err != nil {
 			t.Fatal(err)
@@ -32,7 +32,7 @@ func TestPutsRefuseOnlyTheValuesThatAListLeftOut(t *testing.T) {
 		_, putErr := kv.Put(ctx, entry.Key, entry.Value)
 		_, txnErr := kv.Commit(ctx, Txn{Puts: []Put{{Key: entry.Key, Value: entry.Value}}})
 		for _, err := range []error{putErr, txnErr} {
-			if err != nil && strings.Contains(err.Error(), "KeysOnly") {
+			if err != nil && strings.Contains(err.Error(), "is nil") {
 				refused = append(refused, entry.Key)
 			}
 		}

@@ -85,8 +85,8 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, optio
 
 // isOutdated reports whether an attempt took so long that its grant or its result is gone. A new one can succeed.
 func isOutdated(err error) bool {
-	var failure *Error
-	return errors.Is(err, ErrLeaseLost) || errors.As(err, &failure) && failure.Code == "SESSION_EXPIRED"
+	failure, ok := errors.AsType[*Error](err)
+	return errors.Is(err, ErrLeaseLost) || ok && failure.Code == "SESSION_EXPIRED"
 }
 
 // grant is the response to an attempt or a renewal.
@@ -105,7 +105,7 @@ func (c *Client) acquire(ctx context.Context, name string, ttl time.Duration, ou
 	var granted grant
 	r := keyRequest("POST", "locks", name)
 	r.result = &granted
-	r.query.Set("leaseMs", formatMs(ttl))
+	duration{"leaseMs", ttl}.apply(r)
 	for _, option := range options {
 		option.apply(r)
 	}

@@ -25,6 +25,12 @@ import (
 
 var temporaryStatuses = []int{408, 429, 500, 502, 503, 504}
 
+// recordedCodes are results that a store keeps for a write, so that every copy of it gets the same.
+var recordedCodes = []string{"NOT_FOUND", "CONDITION_FAILED", "LOCK_HELD", "LOCK_LOST", "SEQUENCE_EXHAUSTED"}
+
+// malformedCodes refuse a request for its form, and so every copy of it.
+var malformedCodes = []string{"INVALID_ARGUMENT", "KEY_TOO_LARGE", "VALUE_TOO_LARGE", "BATCH_TOO_LARGE"}
+
 // noTurn stands for no gateway, in the outcome of a call that was not sent.
 const noTurn = math.MaxUint64
 
@@ -40,6 +46,7 @@ type request struct {
 	isRenewal    bool
 	once         bool          // a write that must not be applied twice
 	wait         time.Duration // how long the gateway may hold the request
+	refusal      *Error        // if set, it is not sent
 	prepare      func()        // if set, it is called before each attempt
 
 	// These last over all attempts of a write.
@@ -92,6 +99,9 @@ func (c *Client) do(ctx context.Context, r *request) (*response, error) {
 
 // retry is do, but a write keeps its identity for another call, so the caller must end that.
 func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error) {
+	if r.refusal != nil {
+		return nil, r.refusal
+	}
 	if c.trace != nil {
 		if end := c.trace(ctx, r.describe()); end != nil {
 			defer func() { end(err) }()
@@ -110,9 +120,6 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 		}
 		result := c.attempt(ctx, r, limit)
 		failure := result.failure
-		if failure == nil || sentinels[failure.Code] != nil {
-			c.wasAccepted.Store(true)
-		}
 		if failure == nil {
 			return result.response, nil
 		}
@@ -125,16 +132,13 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 			failure.temporary = false
 		}
 		// A gateway speaks only for its own attempt, and a proxy may have sent the request to another before.
-		// Gateways also differ while a login or a release spreads.
-		mayDiffer := failure.temporary && failure.Status != 0 ||
-			(failure.Code == "UNAUTHENTICATED" || failure.Code == "UNKNOWN_PATH") && c.wasAccepted.Load()
+		mayDiffer := failure.Status != 0 && !slices.Contains(malformedCodes, failure.Code)
 		r.unknown = r.once && (r.unknown || failure.MaybeApplied || mayDiffer)
 		if !failure.temporary {
 			if failure.Status == 0 || failure.Code == "UNEXPECTED_RESPONSE" || failure.Code == "UNKNOWN_PATH" {
 				c.failOver(result.turn, failure)
 			}
-			// These are the write's recorded result. Any other refusal says nothing about an earlier attempt.
-			failure.MaybeApplied = r.unknown && sentinels[failure.Code] == nil
+			failure.MaybeApplied = r.unknown && !slices.Contains(recordedCodes, failure.Code)
 			return nil, failure
 		}
 		if ctx.Err() != context.Canceled {
@@ -278,8 +282,8 @@ func unexpected(incoming *http.Response, body []byte) *Error {
 
 func connectionError(err error, maybeSent bool) *Error {
 	failure := newError("UNAVAILABLE", err.Error())
-	var untrusted *tls.CertificateVerificationError
-	failure.cause, failure.MaybeApplied, failure.temporary = err, maybeSent, !errors.As(err, &untrusted)
+	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	failure.cause, failure.MaybeApplied, failure.temporary = err, maybeSent, !isUntrusted
 	return failure
 }
 

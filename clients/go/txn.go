@@ -1,6 +1,8 @@
 package rhea
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"time"
 )
@@ -17,9 +19,11 @@ type Txn struct {
 // Put is a write in a transaction. By default the key keeps its expiry if the transaction checks or gets it, and
 // otherwise becomes permanent.
 type Put struct {
-	Key   string
+	Key string
+	// Value must not be nil.
 	Value []byte
-	TTL   time.Duration
+	// TTL is 0 for none, or at least a millisecond.
+	TTL time.Duration
 	// KeepTTL is as the option [KeepTTL].
 	KeepTTL bool
 	// NoTTL makes the key permanent.
@@ -42,9 +46,9 @@ func HasVersion(key string, version Version) Check {
 	return Check{fields{"keyBase64": []byte(key), "version": version}}
 }
 
-// HasValue holds if the key has this value.
+// HasValue holds if the key has this value, which must not be nil. For a key that must not exist, use [Absent].
 func HasValue(key string, value []byte) Check {
-	return Check{fields{"keyBase64": []byte(key), "valueBase64": append([]byte{}, value...)}}
+	return Check{fields{"keyBase64": []byte(key), "valueBase64": bytes.Clone(value)}}
 }
 
 // Absent holds if the key does not exist.
@@ -67,13 +71,8 @@ func (c *Client) ListForTxn(ctx context.Context, keys Range) ([]Entry, Check, er
 // Commit runs a transaction. If a check does not hold, it fails with [ErrConditionFailed], and [Error.FailedCheck]
 // says which.
 func (c *Client) Commit(ctx context.Context, txn Txn) (TxnResult, error) {
-	for _, put := range txn.Puts {
-		if err := requireValue(put.Key, put.Value); err != nil {
-			return TxnResult{}, err
-		}
-		if put.KeepTTL && put.NoTTL {
-			return TxnResult{}, invalid("the put of key %q has both KeepTTL and NoTTL", put.Key)
-		}
+	if err := txn.refusal(); err != nil {
+		return TxnResult{}, err
 	}
 	body := struct {
 		Checks  []fields  `json:"checks,omitempty"`
@@ -102,6 +101,23 @@ func (c *Client) Commit(ctx context.Context, txn Txn) (TxnResult, error) {
 	return TxnResult{convert(result.Gets, found), convert(result.Puts, func(w written) Version { return w.Version })}, nil
 }
 
+func (txn Txn) refusal() *Error {
+	for i, check := range txn.Checks {
+		if value, ok := check.fields["valueBase64"].([]byte); check.fields == nil || ok && value == nil {
+			return invalid("check %d is unset, or its value is nil: use Absent for a key that must not exist", i)
+		}
+	}
+	for _, put := range txn.Puts {
+		if put.KeepTTL && put.NoTTL {
+			return invalid("the put of key %q has both KeepTTL and NoTTL", put.Key)
+		}
+		if err := cmp.Or(requireValue(put.Key, put.Value), requireUnit("a TTL", cmp.Or(put.TTL, time.Millisecond))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 type wireKey struct {
 	Key []byte `json:"keyBase64"`
 }
@@ -117,12 +133,8 @@ type wirePut struct {
 
 func (p Put) wire() wirePut {
 	result := wirePut{wireKey: wireKeyOf(p.Key), Value: p.Value}
-	if p.Value == nil {
-		result.Value = []byte{} // not null
-	}
 	if p.TTL != 0 {
-		ttlMs := milliseconds(p.TTL)
-		result.TTLMs = &ttlMs
+		result.TTLMs = new(milliseconds(p.TTL))
 	}
 	if p.KeepTTL || p.NoTTL {
 		result.KeepTTL = &p.KeepTTL

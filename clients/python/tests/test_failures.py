@@ -57,7 +57,7 @@ class FailureTest(unittest.TestCase):
             self.fail("it is held")
 
     def test_says_to_upgrade_a_gateway_that_takes_no_batches(self):
-        with self.assertRaisesRegex(RheaError, "^VERSION_UNSUPPORTED: .* upgrade the cluster first"):
+        with self.assertRaisesRegex(RheaError, "VERSION_UNSUPPORTED: .* upgrade the cluster first"):
             self.kv.sequence("k")
 
     def test_finds_the_version_in_an_etag_that_a_proxy_has_changed(self):

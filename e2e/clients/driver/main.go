@@ -108,7 +108,7 @@ func main() {
 }
 
 func describe(err error) object {
-	result := object{"kind": "other", "message": err.Error()}
+	result := object{"kind": "other", "message": err.Error(), "isUnknown": errors.Is(err, rhea.ErrOutcomeUnknown)}
 	if failure := (*rhea.Error)(nil); errors.As(err, &failure) {
 		result["code"], result["failedCheck"] = failure.Code, failure.FailedCheck
 	}

@@ -67,7 +67,8 @@ def fail(c, error):
     code = getattr(error, "code", None)
     kind = KINDS.get(type(error), "closed" if code == "CLOSED" else "other")
     failed_check = getattr(error, "failed_check", None)
-    emit(c, error={"kind": kind, "code": code, "failedCheck": failed_check, "message": repr(error)})
+    details = {"failedCheck": failed_check, "isUnknown": isinstance(error, rheakv.OutcomeUnknownError)}
+    emit(c, error={"kind": kind, "code": code, "message": repr(error), **details})
 
 
 def succeed(c, result):

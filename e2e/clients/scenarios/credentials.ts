@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { join } from "node:path";
 import { TLSSocket } from "node:tls";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
+import { output } from "../../harness/clients.js";
 import { FaultyProxy } from "../faulty-proxy.js";
 import type { Scenarios } from "../scenario.js";
 
@@ -17,7 +18,61 @@ async function certificates(name: string) {
   return { ca: ca.certPem, cert: certPem, key: keyPem };
 }
 
+/** Makes a company's CAs, and a server's certificate below each. Returns the chains of those servers by their CA. */
+async function company(folder: string) {
+  const read = (name: string) => readFileSync(join(folder, name), "utf8");
+  const make = (name: string, parent?: string, ...extensions: string[]) => {
+    const request = `req -x509 -nodes -days 1 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=${name}`;
+    const signer = parent === undefined ? "" : ` -CA ${parent}.crt -CAkey ${parent}.key`;
+    const words = `openssl ${request} -keyout ${name}.key -out ${name}.crt${signer}`.split(" ");
+    return output([...words, ...extensions.flatMap((each) => ["-addext", each])], folder);
+  };
+  const parents = { root: undefined, cluster: "root", sibling: "root", below: "cluster" };
+  const servers = new Map<string, { cert: string; key: string }>();
+  for (const [ca, parent] of Object.entries(parents)) {
+    await make(ca, parent);
+    await make("server", ca, "basicConstraints=CA:FALSE", "subjectAltName=IP:127.0.0.1");
+    const chain = ["server", ca, ...(ca === "below" ? ["cluster"] : [])];
+    servers.set(ca, { cert: chain.map((name) => read(`${name}.crt`)).join(""), key: read("server.key") });
+  }
+  return { servers, root: read("root.crt"), cluster: read("cluster.crt") };
+}
+
 export const CREDENTIAL_SCENARIOS: Scenarios = {
+  async "trusts each CA of its file only as far as the file says"({ connect, gatewayUrl, folder, key }) {
+    mkdirSync(folder);
+    const { servers, root, cluster } = await company(folder);
+    const server = createServer();
+    const proxy = await new FaultyProxy(() => gatewayUrl, server).listen("https");
+    const files = [
+      [`# rhea: issuer\n${cluster}${root}`, "cluster"],
+      [`${root}# rhea: issuer\r\n${cluster}`, "cluster"],
+      [`# rhea: issuer\n${root}`, "root"],
+      [cluster + root, "cluster below"],
+      [cluster, "cluster below"],
+      [root, "root cluster sibling below"],
+    ] as const;
+    writeFileSync(join(folder, "ca.crt"), root);
+    const client = connect([proxy.url], folder);
+    try {
+      for (const [at, [file, wanted]] of files.entries()) {
+        writeFileSync(join(folder, "ca.crt"), file + "\n".repeat(at));
+        const accepted: string[] = [];
+        for (const [ca, pair] of servers) {
+          server.setSecureContext(pair);
+          proxy.disconnect();
+          await client.call("get", { key }).then(
+            () => accepted.push(ca),
+            (error: unknown) => assert.match(String(error), /certificate/),
+          );
+        }
+        assert.equal(accepted.join(" "), wanted, `file ${at}`);
+      }
+    } finally {
+      proxy.close();
+    }
+  },
+
   async "reads its token, CA and certificate again as they rotate"({ connect, gatewayUrl, folder, key }) {
     const [first, second] = [await certificates("first"), await certificates("second")];
     const server = createServer({ ...first, requestCert: true });

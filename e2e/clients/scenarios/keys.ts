@@ -60,7 +60,7 @@ export const KEY_SCENARIOS: Scenarios = {
     await assert.rejects(client.call("put", { key: "k".repeat(4_097), value: "" }), { code: "KEY_TOO_LARGE" });
     await assert.rejects(client.call("put", { key, value: "", ttlMs: -1 }), { code: "INVALID_ARGUMENT" });
     await assert.rejects(client.call("deletePrefix", { prefix: "" }), { kind: "other", message: /prefix is empty/ });
-    assert.equal(proxy.requests.length, 3);
+    assert.equal(proxy.requests.length, 1, "only the first is left to the gateway");
   },
 
   async "lists several pages, and deletes a prefix"({ client, kv, prefix }) {

@@ -73,28 +73,32 @@ export const RETRY_SCENARIOS: Scenarios = {
       proxy.plan([first], problem(403, "PERMISSION_DENIED"));
       await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "PERMISSION_DENIED" });
     }
-    proxy.plan([undefined], problem(401, "UNAUTHENTICATED"));
-    await client.call("put", { key, value: "" });
-    await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "UNAUTHENTICATED" });
+    proxy.plan(["drop response"], problem(400, "INVALID_ARGUMENT"));
+    await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "INVALID_ARGUMENT" });
     proxy.plan([], "hang");
     await assert.rejects(client.call("put", { key, value: "", timeoutMs: 5_000 }), { kind: "unknown" });
     await assert.rejects(client.call("get", { key, timeoutMs: 100 }), { kind: "unavailable" });
   },
 
-  async "knows that a write was not applied if none was sent, or its only attempt was refused"({
-    client,
-    connect,
-    proxy,
-    key,
-  }) {
+  async "does not take the refusal of a write's first attempt for its result"({ client, proxy, key }) {
+    const refusals = { UNAUTHENTICATED: 401, PERMISSION_DENIED: 403, BODY_TOO_LARGE: 413, DISK_FULL: 507 };
+    for (const [code, status] of Object.entries(refusals)) {
+      proxy.plan([], problem(status, code));
+      await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code });
+    }
+    proxy.plan([], { status: 403, body: "<h1>Forbidden</h1>" });
+    await assert.rejects(client.call("delete", { key }), { kind: "unknown", code: "UNEXPECTED_RESPONSE" });
+    proxy.plan([], problem(507, "QUOTA_EXCEEDED"));
+    await assert.rejects(client.call("put", { key, value: "" }), { kind: "quota", isUnknown: true });
+  },
+
+  async "knows that a write was not applied if none was sent, or it is malformed"({ client, connect, key }) {
     const unconnected = connect((await freeAddresses(1)).map((address) => `http://${address}`));
     await assert.rejects(unconnected.call("put", { key, value: "", timeoutMs: 300 }), { kind: "unavailable" });
-    proxy.plan([], problem(401, "UNAUTHENTICATED"));
-    await assert.rejects(client.call("put", { key, value: "" }), { kind: "other", code: "UNAUTHENTICATED" });
-    proxy.plan([], problem(507, "DISK_FULL"));
-    await assert.rejects(client.call("put", { key, value: "" }), { kind: "other", code: "DISK_FULL" });
-    proxy.plan([], problem(507, "QUOTA_EXCEEDED"));
-    await assert.rejects(client.call("put", { key, value: "" }), { kind: "quota" });
+    await assert.rejects(client.call("put", { key: key.padEnd(5_000), value: "" }), {
+      kind: "other",
+      code: "KEY_TOO_LARGE",
+    });
   },
 
   async "does not take another server's response for a gateway's"({ client, proxy, key }) {

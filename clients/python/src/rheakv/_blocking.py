@@ -4,38 +4,34 @@ import functools
 import os
 from collections.abc import Callable, Coroutine, Generator, Iterator, Sequence
 from contextlib import closing, contextmanager
-from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
+from typing import Any, Concatenate, Literal, Self, overload
 
 from ._client import AsyncClient
 from ._gateways import Trace, Traceparent
-from ._lease import L, release
+from ._lease import Lease, release
 from ._locks import LiveKey, Lock
 from ._runtime import THREADS, run
 from ._values import Change, Data, Entry, Holder, KeyEntry
 from ._watch import AsyncWatch, Holders, next_changes
-
-P = ParamSpec("P")
-T = TypeVar("T")
-U = TypeVar("U")
 
 
 class _OnThreads(AsyncClient):
     _runtime = THREADS
 
 
-def _converting(
+def _converting[**P, T, U](
     method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]], convert: Callable[[T], U]
-) -> Callable[Concatenate["Client", P], U]:
+) -> Callable[Concatenate[Client, P], U]:
     @functools.wraps(method)
-    def call(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> U:
+    def call(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> U:
         return convert(run(method(self._client, *args, **kwargs)))
 
     return call
 
 
-def _blocking(
+def _blocking[**P, T](
     method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]],
-) -> Callable[Concatenate["Client", P], T]:
+) -> Callable[Concatenate[Client, P], T]:
     return _converting(method, lambda result: result)
 
 
@@ -164,7 +160,7 @@ class Client:
         """See AsyncClient.lock. If the lock was lost, the block raises LeaseLostError when it ends."""
         yield from self._hold(run(self._client._acquire(name, ttl, holder, wait)))
 
-    def _hold(self, lease: L) -> Iterator[L]:
+    def _hold[L: Lease](self, lease: L) -> Iterator[L]:
         """Renewals start only here, so a lease that an interrupt has abandoned expires."""
         try:
             lease._start()

@@ -17,6 +17,7 @@ from ._request import Reply, Request
 from ._runtime import ASYNCIO, Runtime, now
 from ._stream import Staleness, Stream, refuse_coroutines
 from ._values import (
+    ANY_VERSION,
     Check,
     Data,
     Entry,
@@ -25,11 +26,13 @@ from ._values import (
     Put,
     TransactionResult,
     from_put,
+    require,
     to_bytes,
     to_entry,
+    to_expiry,
     to_field,
     to_holder,
-    to_ms,
+    to_list,
     to_range,
     to_text,
 )
@@ -120,7 +123,7 @@ class AsyncClient:
         *,
         ttl: float | None = None,
         keep_ttl: bool | None = None,
-        if_version: str | None = None,
+        if_version: str | ANY_VERSION | None = ANY_VERSION,
         if_absent: bool = False,
         timeout: float | None = None,
     ) -> str:
@@ -129,14 +132,17 @@ class AsyncClient:
         Without `ttl` the key becomes permanent, but with `if_version` it keeps its expiry. `keep_ttl=False` makes it
         permanent in any case. `keep_ttl=True` keeps the expiry, and fails with the code NOT_FOUND for an absent key.
 
-        Raises ConditionFailedError unless `if_version` and `if_absent` hold.
+        Raises ConditionFailedError unless `if_version` and `if_absent` hold. `if_version=None` requires that the key
+        does not exist.
         """
-        request = Request.on_key("PUT", "kv", key, ttlMs=to_ms(ttl), keepTtl=keep_ttl)
+        request = Request.on_key("PUT", "kv", key, **to_expiry(ttl, keep_ttl))
         request.body = to_bytes(value)
         return (await self._send("put", key, request.only_if(if_version, if_absent), timeout)).version
 
-    async def delete(self, key: Data, *, if_version: str | None = None, timeout: float | None = None) -> None:
-        """Removes a key, if it exists. Raises ConditionFailedError unless it has `if_version`."""
+    async def delete(
+        self, key: Data, *, if_version: str | ANY_VERSION | None = ANY_VERSION, timeout: float | None = None
+    ) -> None:
+        """Removes a key, if it exists. Raises ConditionFailedError unless `if_version` holds, as in `put`."""
         await self._send("delete", key, Request.on_key("DELETE", "kv", key).only_if(if_version), timeout)
 
     async def delete_prefix(self, prefix: Data, *, timeout: float | None = None) -> None:
@@ -144,6 +150,8 @@ class AsyncClient:
 
         Its timeout is at most five minutes.
         """
+        if not to_bytes(prefix):
+            raise RheaError("INVALID_ARGUMENT", "the prefix is empty, which would delete every key")
         seconds = min(self._config.deadline(timeout) - now(), DELETE_PREFIX_LIMIT)
         await self._send("delete_prefix", prefix, Request.post("delete-prefix", to_field("prefix", prefix)), seconds)
 
@@ -160,7 +168,7 @@ class AsyncClient:
                 old = await self._find(Request.on_key("GET", "kv", key), deadline)
                 value = change(None if old is None else old.body)
                 request = Request.on_key("PUT", "kv", key, keepTtl=None if old is None else True)
-                request.only_if(None if old is None else old.version, old is None)
+                request.only_if(None if old is None else old.version)
                 request.body = to_bytes(await value if inspect.isawaitable(value) else value)
                 try:
                     written = await self._config.gateways.send(request, deadline)
@@ -169,9 +177,14 @@ class AsyncClient:
                     await self._config.gateways.sleep(min(backoff(next(conflicts)) / 4, deadline - now()))
 
     async def sequence(self, name: Data, count: int = 1, *, timeout: float | None = None) -> range:
-        """Takes numbers that no other caller gets. A sequence begins at 0."""
-        request = Request.on_key("POST", "sequences", name, step=count)
+        """Takes numbers that no other caller gets. A sequence begins at 0.
+
+        It ends at 2^53 - 1, and the error has the code SEQUENCE_EXHAUSTED if fewer numbers are left.
+        """
+        request = Request.on_key("POST", "sequences", name, step=require("count", count, int))
         block = (await self._send("sequence", name, request, timeout)).json
+        if block["end"] - block["start"] != count:  # during a rolling upgrade, a store answers with what is left
+            raise RheaError("SEQUENCE_EXHAUSTED", f"sequence {name!r} has fewer than {count} numbers left")
         return range(block["start"], block["end"])
 
     async def transaction(
@@ -187,14 +200,12 @@ class AsyncClient:
 
         Gets see the state before the writes, and deletes come before puts.
         """
-        if isinstance(gets, str | bytes) or isinstance(deletes, str | bytes):
-            raise TypeError("gets and deletes take a list of keys, not one key")
         writes = [Put(key, value) for key, value in puts.items()] if isinstance(puts, Mapping) else puts
         body = {
-            "checks": [check.fields for check in checks],
-            "gets": [to_field("key", key) for key in gets],
-            "deletes": [to_field("key", key) for key in deletes],
-            "puts": [from_put(put) for put in writes],
+            "checks": [require("a check", check, Check).fields for check in to_list("checks", checks)],
+            "gets": [to_field("key", key) for key in to_list("gets", gets)],
+            "deletes": [to_field("key", key) for key in to_list("deletes", deletes)],
+            "puts": [from_put(require("a put", put, Put)) for put in to_list("puts", writes)],
         }
         result = (await self._send("transaction", "", Request.post("txn", body), timeout)).json
         found = [None if got.get("absent") else to_entry(got) for got in result["gets"]]

@@ -13,6 +13,7 @@ import h11
 
 from ._credentials import Credentials
 from ._runtime import THREADS, Runtime, is_ready, now
+from ._trust import Trust
 from ._version import __version__
 
 CONNECT_LIMIT = 5.0
@@ -34,8 +35,8 @@ class Endpoint:
 class Connection:
     """One caller uses it at a time. Its methods raise OSError, and `receive` can go on after a TimeoutError."""
 
-    def __init__(self, pool: "Pool", endpoint: Endpoint, sock: socket.socket, context: ssl.SSLContext | None) -> None:
-        self._pool, self.endpoint, self.sock, self.context = pool, endpoint, sock, context
+    def __init__(self, pool: Pool, endpoint: Endpoint, sock: socket.socket, trust: Trust | None) -> None:
+        self._pool, self.endpoint, self.sock, self.trust = pool, endpoint, sock, trust
         self._http = h11.Connection(h11.CLIENT)
         self.status = 0
         """0 until the head of the response has arrived."""
@@ -60,14 +61,14 @@ class Connection:
             await self._wait(True, _ahead(deadline))
         if code := self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
             raise OSError(code, os.strerror(code))
-        if self.context is None:
-            return
-        name = self.endpoint.host.decode()
-        self.sock = self.context.wrap_socket(self.sock, server_hostname=name, do_handshake_on_connect=False)
+        if self.trust is None:
+            return None
+        name = self.endpoint.host.decode().removesuffix(".")
+        self.sock = self.trust.context.wrap_socket(self.sock, server_hostname=name, do_handshake_on_connect=False)
         while True:
             try:
                 self.sock.do_handshake()
-                return
+                return self.trust.verify(self.sock)
             except WOULD_BLOCK as blocked:
                 await self._wait(isinstance(blocked, ssl.SSLWantWriteError), _ahead(deadline))
 
@@ -85,7 +86,7 @@ class Connection:
                 rest = rest[self.sock.send(rest) :]
             except WOULD_BLOCK:
                 pass
-            except (ConnectionError, ssl.SSLEOFError):
+            except ConnectionError, ssl.SSLEOFError:
                 return  # the server may have said why, as with a 413
             if not rest:
                 return
@@ -155,7 +156,7 @@ class Pool:
         self.open: set[Connection] = set()
         self.idle: deque[Connection] = deque()
 
-    def fresh(self, runtime: Runtime) -> "Pool":
+    def fresh(self, runtime: Runtime) -> Pool:
         """A pool for the same gateways that shares nothing with this one."""
         pool = Pool(runtime, self._endpoints, self._credentials.copy())
         pool.turn = self.turn
@@ -198,11 +199,11 @@ class Pool:
         if self.is_over():
             raise ConnectionAbortedError("the client is closed, or the process has forked")
         endpoint = self.endpoint(turn)
-        context = self._credentials.context() if endpoint.is_tls else None
+        trust = self._credentials.trust() if endpoint.is_tls else None
         self.close_idle(now() - KEEP_ALIVE)
         with suppress(IndexError):
             while idle := self.idle.pop():
-                if idle.endpoint is endpoint and idle.context is context and not is_ready(idle.sock, False):
+                if idle.endpoint is endpoint and idle.trust is trust and not is_ready(idle.sock, False):
                     return idle
                 idle.close()
         deadline = min(deadline, now() + CONNECT_LIMIT)
@@ -210,7 +211,7 @@ class Pool:
         while True:
             family, kind, _, _, address = addresses.pop(0)
             try:
-                connection = Connection(self, endpoint, socket.socket(family, kind), context)
+                connection = Connection(self, endpoint, socket.socket(family, kind), trust)
                 try:
                     self.open.add(connection)
                     await connection.connect(address, now() + (deadline - now()) / (len(addresses) + 1))

@@ -2,8 +2,9 @@
 
 import copy
 import os
-import ssl
 from pathlib import Path
+
+from ._trust import Trust
 
 POD_CREDENTIALS = "/var/run/rhea"
 
@@ -31,12 +32,12 @@ class Credentials:
         if directory is not None and not any(map(_stamp, self._paths[:3])):
             raise ValueError(f"the directory {directory} has no ca.crt, token or tls.crt")
         self._token: tuple[Stamp, str] = (None, "")
-        self._context: tuple[list[Stamp], ssl.SSLContext] | None = None
+        self._trust: tuple[list[Stamp], Trust] | None = None
 
-    def copy(self) -> "Credentials":
+    def copy(self) -> Credentials:
         """For a forked child, in which a context may be locked, or of a class that gevent has since replaced."""
         fresh = copy.copy(self)
-        fresh._context = None
+        fresh._trust = None
         return fresh
 
     def token(self) -> str:
@@ -47,23 +48,19 @@ class Credentials:
             self._token = stamp, token
         return self._token[1]
 
-    def context(self) -> ssl.SSLContext:
+    def trust(self) -> Trust:
         """Returns the same object until a certificate changes."""
         _, ca, certificate, key = self._paths
         stamps = [_stamp(ca), _stamp(certificate), _stamp(key)]
-        if self._context is None or self._context[0] != stamps:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        if self._trust is None or self._trust[0] != stamps:
             try:
-                if stamps[0]:
-                    context.load_verify_locations(ca)
-                else:
-                    context.load_default_certs()
+                trust = Trust(Path(ca).read_text("latin1") if stamps[0] else None)
                 if stamps[1]:
-                    context.load_cert_chain(certificate, key)
-            except OSError as error:
+                    trust.context.load_cert_chain(certificate, key)
+            except (OSError, ValueError) as error:
                 raise OSError(f"cannot use the certificates in {self._directory}: {error}") from error
-            self._context = stamps, context
-        return self._context[1]
+            self._trust = stamps, trust
+        return self._trust[1]
 
 
 def _stamp(path: str) -> Stamp:

@@ -46,8 +46,15 @@ class LeaseLostError(RheaError):
     """A lock, or a key that was kept alive, can no longer be relied on."""
 
 
-class QuotaExceededError(RheaError):
-    """The user stores more than its quota. Reads, deletes, renewals and releases still work."""
+class QuotaExceededError(OutcomeUnknownError):
+    """The user stores more than its quota. Reads, deletes, renewals and releases still work.
+
+    It is also an OutcomeUnknownError, because a proxy may have sent an earlier copy of the write.
+    """
+
+
+def with_unknown_outcome(error: RheaError) -> OutcomeUnknownError:
+    return error if isinstance(error, OutcomeUnknownError) else OutcomeUnknownError(error.code, error.detail)
 
 
 ERRORS: dict[str, type[RheaError]] = {

@@ -16,9 +16,9 @@ from weakref import WeakKeyDictionary, WeakSet
 
 from ._connections import Endpoint, Pool
 from ._credentials import Credentials, read_endpoints
-from ._errors import OutcomeUnknownError, RheaError, UnavailableError
+from ._errors import RheaError, UnavailableError, with_unknown_outcome
 from ._queue import Queue
-from ._request import Failure, Kind, Reply, Request
+from ._request import MALFORMED, RECORDED, Failure, Kind, Reply, Request
 from ._runtime import THREADS, Runtime, Signal, Work, now, run
 from ._sessions import Sessions
 from ._values import Data, to_bytes, to_text
@@ -55,7 +55,6 @@ class Gateways:
         self._traceparent = traceparent
         self.pool, self.runtime, self.timeout = pool, pool.runtime, timeout
         self._sessions = Sessions()
-        self._was_accepted = False
         self._queues: WeakKeyDictionary[Any, dict[Kind, Queue]] = WeakKeyDictionary()
         self._callers: set[int] = set()
         """The threads that are in a queue."""
@@ -111,27 +110,22 @@ class Gateways:
                 error, is_refused = self.gave_up(last), False
                 break
             if (reply := await self._attempt(request, limit, deadline)).is_success:
-                self._was_accepted = True
                 return reply
             failure = self.failure(reply)
-            if failure.is_result:
-                self._was_accepted = True
+            if failure.error.code in RECORDED:
                 raise failure.error
             if request.identity and failure.error.code == "SESSION_EXPIRED" and "issueAt" in failure.problem:
                 issue_at, remembered = failure.problem["issueAt"], failure.problem.get("rememberedMs", 0)
                 failure.is_temporary = self._sessions.correct(request.identity, issue_at, remembered)
-                failure.maybe_applied = True
-            # Gateways differ in these while a login or a release spreads, and a proxy may have tried another first.
-            if self._was_accepted and failure.error.code in ("UNAUTHENTICATED", "VERSION_UNSUPPORTED"):
-                failure.maybe_applied = True
             if not failure.is_temporary:
-                error, is_refused = failure.error, request.sends == 1 and not failure.maybe_applied
+                # A gateway speaks only for its own attempt, and a proxy may have sent the request to another before.
+                error, is_refused = failure.error, request.sends == 1 and failure.error.code in MALFORMED
                 break
             if last is None or now() < deadline:
                 last = failure
             await self.sleep(min(max(backoff(failures), failure.retry_after), deadline - now()))
         if request.identity and request.sends and not is_refused:
-            raise OutcomeUnknownError(error.code, error.detail) from error.__cause__
+            raise with_unknown_outcome(error) from error.__cause__
         raise error
 
     async def _attempt(self, request: Request, limit: float, deadline: float) -> Reply:
@@ -163,7 +157,7 @@ class Gateways:
         except RuntimeError:  # no event loop is running
             return False
 
-    def clean_up(self, work: Callable[["Gateways"], Awaitable[object]]) -> None:
+    def clean_up(self, work: Callable[[Gateways], Awaitable[object]]) -> None:
         """Finishes what a caller has abandoned. It gets a thread, where no cancellation or end of a loop reaches it."""
         if self.pool.is_inherited():
             return

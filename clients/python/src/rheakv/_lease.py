@@ -6,7 +6,6 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import TypeVar
 
 from ._errors import ConditionFailedError, LeaseLostError, RheaError
 from ._gateways import Config, Gateways, backoff, logger
@@ -145,9 +144,6 @@ class Lease(ABC):
         return refusal
 
 
-L = TypeVar("L", bound=Lease)
-
-
 async def release(config: Config, lease: Lease, is_cancelled: bool = False) -> RheaError | None:
     """Ends the renewals first, in case the hook fails."""
     lease._stop()
@@ -156,7 +152,7 @@ async def release(config: Config, lease: Lease, is_cancelled: bool = False) -> R
 
 
 @asynccontextmanager
-async def hold(config: Config, lease: L) -> AsyncIterator[L]:
+async def hold[L: Lease](config: Config, lease: L) -> AsyncIterator[L]:
     """Renews the lease during the block, and cancels the block if the lease is lost."""
     task = asyncio.current_task()
     try:

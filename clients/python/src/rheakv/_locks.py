@@ -6,10 +6,10 @@ from contextlib import suppress
 
 from ._errors import LeaseLostError, LockHeldError, OutcomeUnknownError, RheaError, UnavailableError
 from ._gateways import Gateways, logger
-from ._lease import TRUSTED, L, Lease
+from ._lease import TRUSTED, Lease
 from ._request import Reply, Request
 from ._runtime import now
-from ._values import Check, Data, to_bytes, to_ms
+from ._values import ANY_VERSION, Check, Data, to_bytes, to_ms, to_ttl_ms
 
 LOCK_WAIT = 20.0
 """How long one request waits in a lock's queue."""
@@ -68,7 +68,7 @@ class Lock(Lease):
         return Request.on_key("DELETE", "locks", self._name, handle=self._handle)
 
 
-async def _claim(
+async def _claim[L: Lease](
     gateways: Gateways, request: Request, sending: Awaitable[Reply], kind: Callable[..., L], name: Data, ttl: float
 ) -> L:
     """If the caller gives up before it knows the result, that is awaited in the background, and a grant is released."""
@@ -94,9 +94,9 @@ async def _claim(
 async def write_live_key(
     gateways: Gateways, key: Data, value: Data, ttl: float, if_absent: bool, deadline: float
 ) -> LiveKey:
-    if ttl < 0.1:
+    if to_ttl_ms(ttl) < 100:
         raise RheaError("INVALID_ARGUMENT", f"a TTL of {ttl} s is too short to keep alive: the minimum is 0.1 s")
-    request = Request.on_key("PUT", "kv", key, ttlMs=to_ms(ttl)).only_if(None, if_absent)
+    request = Request.on_key("PUT", "kv", key, ttlMs=to_ms(ttl)).only_if(ANY_VERSION, if_absent)
     request.body = to_bytes(value)
     if if_absent:
         live = await _claim(gateways, request, gateways.resume(request, deadline), LiveKey, key, ttl)
@@ -151,7 +151,7 @@ async def acquire(gateways: Gateways, name: Data, ttl: float, holder: Data, wait
     try:
         waiters.append(signal)
         while True:
-            request = Request.on_key("POST", "locks", name, leaseMs=to_ms(ttl), context=to_bytes(holder))
+            request = Request.on_key("POST", "locks", name, leaseMs=to_ttl_ms(ttl), context=to_bytes(holder))
             try:
                 lock = await _claim(gateways, request, attempt(request), Lock, name, ttl)
                 await lock._refresh(now() + gateways.timeout)

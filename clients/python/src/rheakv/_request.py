@@ -11,13 +11,20 @@ from urllib.parse import quote_from_bytes
 from ._errors import ERRORS, ConditionFailedError, RheaError
 from ._runtime import now
 from ._sessions import Identity
-from ._values import Data, Json, to_bytes
+from ._values import ANY_VERSION, Data, Json, require, to_bytes
 
 BATCH_TYPE = "application/vnd.rhea.batch"
 PAGE_TYPE = "application/vnd.rhea.page"
 TEMPORARY_STATUSES = (408, 429, 500, 502, 503, 504)
 ETAG = re.compile(r'(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"')
 """A proxy that compresses may have added W/ or a suffix."""
+
+VERSION = re.compile(r"[!#-+\--~]*")
+"""Printable ASCII without the space, quote and comma, which would end its field."""
+RECORDED = ("CONDITION_FAILED", "NOT_FOUND", "LOCK_HELD", "LOCK_LOST", "SEQUENCE_EXHAUSTED")
+"""Results that a store keeps for a write, so that every copy of it gets the same."""
+MALFORMED = ("INVALID_ARGUMENT", "KEY_TOO_LARGE", "VALUE_TOO_LARGE", "BATCH_TOO_LARGE")
+"""Refuse a request for its form, and so every copy of it."""
 
 Kind = Literal["call", "renewal", "list", "wait"]
 
@@ -66,9 +73,10 @@ class Request:
     def post(cls, route: str, body: Json) -> Self:
         return cls("POST", f"/v1/{route}", body=json.dumps(body).encode())
 
-    def only_if(self, version: str | None, absent: bool = False) -> Self:
-        if version is not None:
-            if not (version.isascii() and version.isprintable()) or '"' in version or " " in version or "," in version:
+    def only_if(self, version: str | ANY_VERSION | None, absent: bool = False) -> Self:
+        absent = require("if_absent", absent, bool) or version is None
+        if version is not None and version is not ANY_VERSION:
+            if not VERSION.fullmatch(require("if_version", version, str)):
                 raise ValueError(f"{version!r} is not a version")
             if absent:
                 raise ValueError("give either if_version or if_absent")
@@ -87,7 +95,7 @@ class Request:
             self.identity = None
             identity.session.end(identity.number)
 
-    def is_answered_by(self, reply: "Reply") -> bool:
+    def is_answered_by(self, reply: Reply) -> bool:
         """Tells a gateway's answer to a GET from the page of another server."""
         if self.target.startswith("/v1/kv/"):
             return "etag" in reply.headers
@@ -168,15 +176,14 @@ class Failure:
         if reply.cause is not None:
             self.error = RheaError("UNAVAILABLE", f"{url}: {reply.cause}")
             self.error.__cause__ = reply.cause
-            self.is_temporary, self.maybe_applied = not isinstance(reply.cause, ssl.SSLCertVerificationError), True
+            self.is_temporary = not isinstance(reply.cause, ssl.SSLCertVerificationError)
             return
         try:
             problem = reply.json
             self.error = ERRORS.get(problem["code"], RheaError)(problem["code"], problem["detail"])
-            self.status, self.maybe_applied, self.problem = problem["status"], problem["maybeApplied"], problem
-        except (ValueError, TypeError, KeyError):  # from a proxy, or another kind of server
+            self.status, self.problem = problem["status"], problem
+        except ValueError, TypeError, KeyError:  # from a proxy, or another kind of server
             self.error = RheaError("UNEXPECTED_RESPONSE", f"{url} answered {reply.status}: {reply.body[:200]!r}")
-            self.maybe_applied = not 300 <= reply.status < 500
         if isinstance(self.error, ConditionFailedError):
             self.error.failed_check = self.problem.get("failedCheck")
         elif self.error.code == "UNKNOWN_PATH":
@@ -184,8 +191,3 @@ class Failure:
             detail = f"{url} is not a gateway of Rhea 0.5.0 or later: {advice} ({self.error.detail})"
             self.error = RheaError("VERSION_UNSUPPORTED", detail)
         self.is_temporary = self.status in TEMPORARY_STATUSES
-
-    @property
-    def is_result(self) -> bool:
-        """Whether it is the recorded result of a write. Any other refusal says nothing about an earlier attempt."""
-        return self.error.code in ("CONDITION_FAILED", "NOT_FOUND", "LOCK_HELD", "LOCK_LOST")

@@ -17,9 +17,8 @@ import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
-T = TypeVar("T")
 Work = Callable[[], Coroutine[Any, Any, None]]
 
 # time.monotonic stops while Linux or macOS is suspended, but leases go on expiring. These clocks count that time.
@@ -65,7 +64,7 @@ def is_ready(sock: socket.socket, to_write: bool, seconds: float = 0) -> bool:
     return bool(poll.poll(seconds * 1000))
 
 
-def run(coroutine: Coroutine[Any, Any, T]) -> T:
+def run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     try:
         coroutine.send(None)
     except StopIteration as end:

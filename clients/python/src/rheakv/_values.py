@@ -2,12 +2,18 @@
 
 import base64
 import math
-from collections.abc import Mapping
+from collections.abc import Buffer, Iterable, Mapping
 from dataclasses import dataclass, field
+from numbers import Real
 from typing import Any, Literal, Self
+
+from ._errors import RheaError
 
 Data = str | bytes
 Json = Mapping[str, Any]
+
+ANY_VERSION = sentinel("ANY_VERSION")
+"""The default of `if_version`. None requires an absent key, so that no unset variable removes the condition."""
 
 
 def to_bytes(data: Data) -> bytes:
@@ -26,9 +32,34 @@ def to_text(data: bytes | None) -> str:
     return (data or b"").decode("utf-8", "surrogateescape")
 
 
-def to_ms(seconds: float | None) -> int | None:
+def require[T](name: str, value: T, *kinds: type) -> T:
+    """Python takes any object for a flag, and a flag for a number."""
+    if not isinstance(value, kinds) or (isinstance(value, bool) and bool not in kinds):
+        raise TypeError(f"{name} must be {' or '.join(kind.__name__ for kind in kinds)}, not {value!r}")
+    return value
+
+
+def to_list[T](name: str, items: Iterable[T]) -> list[T]:
+    """A string or a mapping can be iterated too, and an empty one would pass for no items."""
+    if isinstance(items, str | Buffer | Mapping) or not isinstance(items, Iterable):
+        raise TypeError(f"{name} must be a list, not {type(items).__name__}")
+    return list(items)
+
+
+def to_ms(seconds: float) -> int:
     """Rounds up, so that a positive time stays positive."""
-    return None if seconds is None else math.ceil(seconds * 1000)
+    return math.ceil(seconds * 1000)
+
+
+def to_ttl_ms(ttl: float) -> int:
+    if not 0.001 <= require("ttl, in seconds,", ttl, Real) < math.inf:
+        raise RheaError("INVALID_ARGUMENT", f"ttl is {ttl}: it is in seconds, finite, and at least 0.001")
+    return to_ms(ttl)
+
+
+def to_expiry(ttl: float | None, keep_ttl: bool | None) -> dict[str, Any]:
+    expiry = {} if ttl is None else {"ttlMs": to_ttl_ms(ttl)}
+    return expiry if keep_ttl is None else expiry | {"keepTtl": require("keep_ttl", keep_ttl, bool)}
 
 
 def to_range(prefix: Data, start: Data, end: Data) -> dict[str, Any]:
@@ -120,9 +151,11 @@ class Check:
     fields: Json
 
     @classmethod
-    def version(cls, key: Data, version: str) -> Self:
-        """Holds if the key has this version."""
-        return cls(to_field("key", key) | {"version": version})
+    def version(cls, key: Data, version: str | None) -> Self:
+        """Holds if the key has this version. With None, it holds if the key does not exist."""
+        if version is None:
+            return cls.absent(key)
+        return cls(to_field("key", key) | {"version": require("version", version, str)})
 
     @classmethod
     def value(cls, key: Data, value: Data) -> Self:
@@ -137,7 +170,7 @@ class Check:
     @classmethod
     def token(cls, lock: Data, token: int) -> Self:
         """Holds while the lock is held with this fencing token."""
-        return cls(to_field("key", lock) | {"fencingToken": token})
+        return cls(to_field("key", lock) | {"fencingToken": require("token", token, int)})
 
 
 @dataclass(frozen=True)
@@ -154,9 +187,7 @@ class Put:
 
 
 def from_put(put: Put) -> Json:
-    options = {"ttlMs": to_ms(put.ttl), "keepTtl": put.keep_ttl}
-    given = {name: value for name, value in options.items() if value is not None}
-    return to_field("key", put.key) | to_field("value", put.value) | given
+    return to_field("key", put.key) | to_field("value", put.value) | to_expiry(put.ttl, put.keep_ttl)
 
 
 @dataclass(frozen=True)

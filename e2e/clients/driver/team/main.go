@@ -29,7 +29,7 @@ func main() {
 	case "clear": // and write again
 		check(kv.DeletePrefix(ctx, prefix))
 		for {
-			if _, err = kv.Put(ctx, prefix+"again", nil); !errors.Is(err, rhea.ErrQuotaExceeded) {
+			if _, err = kv.Put(ctx, prefix+"again", []byte{}); !errors.Is(err, rhea.ErrQuotaExceeded) {
 				break
 			}
 			time.Sleep(200 * time.Millisecond)

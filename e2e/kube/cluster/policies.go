@@ -13,6 +13,13 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
+// policyInformers implements netpol.Informers.
+type policyInformers struct{ pods, namespaces, policies cache.SharedIndexInformer }
+
+func (i policyInformers) Pods() cache.SharedIndexInformer            { return i.pods }
+func (i policyInformers) Namespaces() cache.SharedIndexInformer      { return i.namespaces }
+func (i policyInformers) NetworkPolicies() cache.SharedIndexInformer { return i.policies }
+
 // enforcePolicies runs kube-router's NetworkPolicy controller for one node, as
 // k3s does: policies KUBECONFIG NODE. It needs iptables and ipset.
 func enforcePolicies(args []string) error {
@@ -35,21 +42,23 @@ func enforcePolicies(args []string) error {
 		return err
 	}
 	factory := informers.NewSharedInformerFactory(client, 0)
-	pods := factory.Core().V1().Pods().Informer()
-	namespaces := factory.Core().V1().Namespaces().Informer()
-	policies := factory.Networking().V1().NetworkPolicies().Informer()
+	sources := policyInformers{
+		pods:       factory.Core().V1().Pods().Informer(),
+		namespaces: factory.Core().V1().Namespaces().Informer(),
+		policies:   factory.Networking().V1().NetworkPolicies().Informer(),
+	}
 	never := make(chan struct{})
 	factory.Start(never)
 	factory.WaitForCacheSync(never)
 	controller, err := netpol.NewNetworkPolicyController(
-		client, config, pods, policies, namespaces, &sync.Mutex{}, nil, iptables, ipsets, ranges)
+		client, config, sources, &sync.Mutex{}, nil, iptables, ipsets, ranges, nil)
 	if err != nil {
 		return err
 	}
 	for informer, handler := range map[cache.SharedIndexInformer]cache.ResourceEventHandler{
-		pods:       controller.PodEventHandler,
-		namespaces: controller.NamespaceEventHandler,
-		policies:   controller.NetworkPolicyEventHandler,
+		sources.pods:       controller.PodEventHandler(),
+		sources.namespaces: controller.NamespaceEventHandler(),
+		sources.policies:   controller.NetworkPolicyEventHandler(),
 	} {
 		if _, err := informer.AddEventHandler(handler); err != nil {
 			return err

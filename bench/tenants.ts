@@ -47,7 +47,7 @@ function exitWith(message: string): never {
 
 function record(name: string, measured: Result): void {
   const result = { ...measured, stealPercent: stealPercent() };
-  runs.set(name, [...(runs.get(name) ?? []), result]);
+  runs.getOrInsert(name, []).push(result);
   const rounded = (_: string, value: unknown) => (typeof value === "number" ? Number(value.toFixed(2)) : value);
   say(JSON.stringify({ name, ...result }, rounded));
 }

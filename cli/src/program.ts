@@ -516,7 +516,7 @@ function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): vo
 
 function exitCodes(): string {
   const byExit = new Map<number, string[]>();
-  for (const [code, { exit }] of Object.entries(ERROR_CODES)) byExit.set(exit, [...(byExit.get(exit) ?? []), code]);
+  for (const [code, { exit }] of Object.entries(ERROR_CODES)) byExit.getOrInsert(exit, []).push(code);
   const lines = [...byExit].sort(([a], [b]) => a - b).map(([exit, codes]) => `  ${exit}  ${codes.join(", ")}`);
   return `\nExit codes:\n  0  success\n${lines.join("\n")}`;
 }

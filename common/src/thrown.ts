@@ -3,11 +3,9 @@
  * Node's modules are no instances of its `Error`.
  */
 
-const ERROR_TAGS = ["[object Error]", "[object DOMException]"];
-
 /** Whether the value is an error of any JavaScript realm. */
 export function isError(value: unknown): value is Error {
-  return value instanceof Error || ERROR_TAGS.includes(Object.prototype.toString.call(value));
+  return value instanceof Error || Error.isError(value);
 }
 
 /** Whether the value is a RangeError of any realm, such as `Buffer` throws for a read beyond its end. */

@@ -18,8 +18,7 @@ export class RawCaller {
    * greeting.
    */
   async send(address: string, method: AnyMethod, bytes: Uint8Array): Promise<string> {
-    const channel = this.#channels.get(address) ?? this.#net.connect(address);
-    this.#channels.set(address, channel);
+    const channel = this.#channels.getOrInsertComputed(address, () => this.#net.connect(address));
     const raw = { ...method, encodeRequest: () => bytes };
     const codeOf = (error: unknown) => RheaError.from(error).code;
     if (method.kind === "unary") return channel.unary(raw, {}, { timeoutMs: TIMEOUT_MS }).then(() => "ok", codeOf);

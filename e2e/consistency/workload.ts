@@ -166,9 +166,7 @@ class Records {
   mixOf(prefix: string, count: number): Mix {
     const random = () => this.#choose(2 ** 30) / 2 ** 30;
     const keys = Array.from({ length: count }, (_, at) => `${prefix}${10 + at}`);
-    const mix = this.#mixes.get(prefix) ?? new Mix({ keys, clock: nodeClock, random, sleep });
-    this.#mixes.set(prefix, mix);
-    return mix;
+    return this.#mixes.getOrInsertComputed(prefix, () => new Mix({ keys, clock: nodeClock, random, sleep }));
   }
 
   /** Runs one call on a row and writes it down. An error leaves it open unless it certainly had no effect. */

@@ -36,7 +36,7 @@ const mainOf = (snippets: readonly Block[], pd: string): string => `
 function claimOf({ code }: Block): RegExp {
   const lines = [...code.matchAll(/\/\/ => (.*)$/gm)].map(([, text = ""]) => `${text}\n`);
   const literals = lines.join("").split("...");
-  const pattern = literals.map((text) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join(".*");
+  const pattern = literals.map((text) => RegExp.escape(text)).join(".*");
   return lines.length === 0 ? /^/ : new RegExp(`^${pattern}$`);
 }
 

@@ -336,8 +336,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
       return isStream ? this.#openStream(call, origin, method) : new RoutedCall(this, call, origin, method);
     };
     const onConnected = (load: PortMemory): void => void this.#pressure.portMemory.set(tenant, load);
-    const metrics = this.#metrics.get(tenant) ?? new KeyspaceMetrics(this, keyspace);
-    this.#metrics.set(tenant, metrics);
+    const metrics = this.#metrics.getOrInsertComputed(tenant, () => new KeyspaceMetrics(this, keyspace));
     return {
       keyspace,
       storeId: this.host.storeId,

@@ -57,9 +57,7 @@ function partition<Op, Result, State>(
   for (const operation of operations) {
     if (operation.outcome.kind === "failed") continue;
     const key = model.keyOf(operation.op);
-    const ofKey = byKey.get(key);
-    if (ofKey === undefined) byKey.set(key, [operation]);
-    else ofKey.push(operation);
+    byKey.getOrInsert(key, []).push(operation);
   }
   return byKey;
 }

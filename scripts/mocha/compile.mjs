@@ -104,8 +104,7 @@ export function withSourcePositions(output) {
   return output.replace(/(file:\S+\.mjs):(\d+):(\d+)/g, (position, url, line, column) => {
     const file = new URL(`${url}.map`);
     if (!existsSync(file)) return position;
-    const map = maps.get(url) ?? new SourceMap(JSON.parse(readFileSync(file, "utf8")));
-    maps.set(url, map);
+    const map = maps.getOrInsertComputed(url, () => new SourceMap(JSON.parse(readFileSync(file, "utf8"))));
     const origin = map.findOrigin(Number(line), Number(column));
     if (!("fileName" in origin)) return position;
     const source = relative(ROOT, fileURLToPath(new URL(origin.fileName, file)));

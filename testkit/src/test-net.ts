@@ -22,8 +22,7 @@ export class TestNet {
 
   /** The net as `node` sees it. */
   of(node: string): Net {
-    const process = this.#processes.get(hostOf(node)) ?? this.sim.processNet(hostOf(node));
-    this.#processes.set(hostOf(node), process);
+    const process = this.#processes.getOrInsertComputed(hostOf(node), () => this.sim.processNet(hostOf(node)));
     return process.net;
   }
 

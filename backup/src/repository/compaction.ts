@@ -37,7 +37,7 @@ async function closedGroups(store: ObjectStore, prefix: string): Promise<Map<str
   for await (const object of store.list(prefix)) {
     if ((parseManifestName(object.name) ?? chainOfData(object.name)) === undefined) continue;
     const pack = packName(object.name);
-    groups.set(pack, [...(groups.get(pack) ?? []), object]);
+    groups.getOrInsert(pack, []).push(object);
     lastBySegment.set(pack.replace(/\d+\.pack$/, ""), pack);
   }
   for (const pack of lastBySegment.values()) groups.delete(pack);

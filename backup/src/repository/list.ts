@@ -68,7 +68,5 @@ export async function* streamPoints(
 
 /** All of {@link streamPoints}, for a small repository. */
 export async function listPoints(store: ObjectStore): Promise<ListedPoint[]> {
-  const points: ListedPoint[] = [];
-  for await (const point of streamPoints(store)) points.push(point);
-  return points;
+  return Array.fromAsync(streamPoints(store));
 }

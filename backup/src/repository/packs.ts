@@ -33,8 +33,7 @@ export async function readPack(store: ObjectStore, name: string): Promise<Pack |
 export async function getStored(store: ObjectStore, name: string): Promise<Buffer | undefined> {
   const loose = await store.get(name);
   if (loose !== undefined) return loose;
-  const cache = caches.get(store) ?? new Map<string, Promise<Pack | undefined>>();
-  caches.set(store, cache);
+  const cache = caches.getOrInsert(store, new Map<string, Promise<Pack | undefined>>());
   const pack = packName(name);
   const earlier = cache.get(pack);
   // An earlier read that failed or found nothing is repeated.

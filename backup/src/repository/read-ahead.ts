@@ -30,7 +30,5 @@ export const CONCURRENT_REQUESTS = 32;
 
 /** Like `Promise.all` over `items`, with bounded concurrency. */
 export async function mapConcurrently<T, R>(items: Iterable<T>, load: (item: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = [];
-  for await (const result of readAhead(items, CONCURRENT_REQUESTS, load)) results.push(result);
-  return results;
+  return Array.fromAsync(readAhead(items, CONCURRENT_REQUESTS, load));
 }

@@ -4,9 +4,7 @@ import { rejection } from "@rhea/testkit";
 import { listFolders, type ObjectStore } from "../objects/object-store.js";
 
 export async function listNames(store: ObjectStore, prefix = ""): Promise<string[]> {
-  const names: string[] = [];
-  for await (const { name } of store.list(prefix)) names.push(name);
-  return names;
+  return Array.fromAsync(store.list(prefix), ({ name }) => name);
 }
 
 /** `open` returns an empty store. */
@@ -28,8 +26,7 @@ export function describeObjectStore(open: () => ObjectStore): void {
         const body = Buffer.alloc(bytes + 3, "00ff0d0a80", "hex").subarray(3);
         await store.put("a/b", body);
         assert.ok((await store.get("a/b"))?.equals(body));
-        const listed = [];
-        for await (const object of store.list("")) listed.push(object);
+        const listed = await Array.fromAsync(store.list(""));
         assert.deepEqual(listed, [{ name: "a/b", bytes }]);
       }
     });

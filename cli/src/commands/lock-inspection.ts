@@ -19,8 +19,7 @@ function recordOf({ key, fencingToken, remainingMs, context }: Pick<HeldLock, "k
 
 export async function listLocks(context: CommandContext, flags: RangeOptions): Promise<void> {
   const range = rangeOf(flags);
-  const locks: HeldLock[] = [];
-  for await (const lock of (await context.client()).locks(range)) locks.push(lock);
+  const locks = await Array.fromAsync((await context.client()).locks(range));
   await print(context, locks.map(recordOf), HEADERS, locks.map(rowOf));
 }
 

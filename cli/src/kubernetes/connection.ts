@@ -59,9 +59,7 @@ export async function connectCluster(
   // A client's timeout is fixed, so a command with its own --timeout needs its own connections.
   const byTimeout = new Map<number, ReturnType<typeof sharedConnections>>();
   const sharedFor = (wanted: Target) => {
-    const shared = byTimeout.get(wanted.timeoutMs) ?? sharedConnections(cli, wanted);
-    byTimeout.set(wanted.timeoutMs, shared);
-    return shared;
+    return byTimeout.getOrInsertComputed(wanted.timeoutMs, () => sharedConnections(cli, wanted));
   };
   const flags = ["--timeout", String(context.timeoutMs), "-o", context.output];
   const tunnelled: CliEnvironment = {

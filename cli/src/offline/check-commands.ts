@@ -54,8 +54,7 @@ function findingsText(findings: readonly Finding[]): string {
   const bySubject = new Map<string, { advice: string; lines: string[] }>();
   for (const finding of findings) {
     const { what, count, keys } = finding;
-    const group = bySubject.get(subjectName(finding)) ?? { advice: adviceOn(finding), lines: [] };
-    bySubject.set(subjectName(finding), group);
+    const group = bySubject.getOrInsertComputed(subjectName(finding), () => ({ advice: adviceOn(finding), lines: [] }));
     const named = keys.map((key) => `"${shown(key)}"`).join(", ") + (count > keys.length ? ", ..." : "");
     const details = `${count > 1 ? `, ${count} times` : ""}${keys.length > 0 ? `: ${named}` : ""}`;
     group.lines.push(`${subjectName(finding)}: ${what}${details}\n`);

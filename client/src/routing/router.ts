@@ -154,11 +154,9 @@ export class Router {
   lookup(key: string, count = PREFETCH): Promise<void> {
     if (this.#cache.get(key) !== undefined) return Promise.resolve();
     const gap = this.#cache.gapAt(key);
-    let pending = this.#pendingLookups.get(gap);
-    if (pending === undefined) {
-      pending = this.#fetch(key, count).finally(() => this.#pendingLookups.delete(gap));
-      this.#pendingLookups.set(gap, pending);
-    }
+    const pending = this.#pendingLookups.getOrInsertComputed(gap, () =>
+      this.#fetch(key, count).finally(() => this.#pendingLookups.delete(gap)),
+    );
     return pending.then(() => this.lookup(key, count)); // the shared lookup may have been for another key in the gap
   }
 

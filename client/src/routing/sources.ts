@@ -90,11 +90,7 @@ export class StoreRoutes implements RouteSource {
   async #query(address: string, key: Buffer, count: number, hinted: number): Promise<RouteResponse> {
     const { net, cluster } = this.#options;
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
-    let channel = this.#channels.get(address);
-    if (channel === undefined) {
-      channel = net.connect(address);
-      this.#channels.set(address, channel);
-    }
+    const channel = this.#channels.getOrInsertComputed(address, () => net.connect(address));
     try {
       const request = { startKey: key, limit: count, clusterId: cluster.clusterId || hinted };
       const response = await channel.unary(KvMethods.Routes, request, { timeoutMs: STORE_TIMEOUT_MS });

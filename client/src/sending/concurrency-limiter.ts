@@ -75,9 +75,7 @@ export class ConcurrencyLimiter {
   #full: { readonly count: number; readonly error: RheaError } | undefined;
 
   of(storeId: number): StoreLoad {
-    let load = this.#stores.get(storeId);
-    if (load === undefined) this.#stores.set(storeId, (load = new StoreLoad(storeId)));
-    return load;
+    return this.#stores.getOrInsertComputed(storeId, () => new StoreLoad(storeId));
   }
 
   /** A call has timed out or exceeded `maxOutstanding`. That counts as growth of the backlog. */

@@ -149,9 +149,7 @@ export async function readKeysAt(call: ReadCall, cut: readonly Part[], keys: rea
   const byPart = new Map<Part, Buffer[]>();
   for (const key of keys) {
     const part = partAt(cut, toLatin1(key));
-    const own = byPart.get(part);
-    if (own === undefined) byPart.set(part, [key]);
-    else own.push(key);
+    byPart.getOrInsert(part, []).push(key);
   }
   const readPart = ([part, own]: [Part, Buffer[]]): Promise<readonly KeyValue[]> =>
     readPinned(call, part, {

@@ -25,8 +25,7 @@ export async function shareRead(
   id: string,
   read: (endFirstRound: () => void) => Promise<Found>,
 ): Promise<Found> {
-  const reads = joinable.get(call.ctx) ?? new Map<string, SharedRead>();
-  joinable.set(call.ctx, reads);
+  const reads = joinable.getOrInsert(call.ctx, new Map<string, SharedRead>());
   const other = reads.get(id);
   if (other !== undefined && other.deadlineMs <= call.deadlineMs) {
     const [rows, isConsistent] = (await call.join(other.result)) ?? [[], false];

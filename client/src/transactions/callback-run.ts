@@ -208,9 +208,7 @@ export class CallbackRun {
   #putEntry(put: TransactionEntry): PendingEntry {
     this.#write(put);
     const key = toLatin1(put.key);
-    const pending = this.#pendingEntries.get(key) ?? { version: undefined };
-    this.#pendingEntries.set(key, pending);
-    return pending;
+    return this.#pendingEntries.getOrInsertComputed(key, () => ({ version: undefined }));
   }
 
   #write(entry: TransactionEntry): void {

@@ -81,8 +81,7 @@ export class Passwords {
 
   #enqueue<T>(requester: Requester, task: () => Promise<T>): Promise<T> {
     const { keyspace } = requester.call;
-    const queue = this.#queues.get(keyspace) ?? new Queue();
-    this.#queues.set(keyspace, queue);
+    const queue = this.#queues.getOrInsertComputed(keyspace, () => new Queue());
     return new Promise((resolve, reject) => {
       queue.push(async () => (requester.isOver ? reject(ERRORS.deadline) : task().then(resolve, reject)));
       if (!this.#isWorking) void this.#work();

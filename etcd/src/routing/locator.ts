@@ -87,9 +87,9 @@ export class Locator {
 
   #join(keyspace: string, kind: Search): Promise<Location> {
     const [searches, name] = [this.#searches, kind === "replica" ? keyspace : `${keyspace}/${kind}`];
-    const search = searches.get(name) ?? this.#queryAll(keyspace, kind).finally(() => searches.delete(name));
-    searches.set(name, search);
-    return search;
+    return searches.getOrInsertComputed(name, () =>
+      this.#queryAll(keyspace, kind).finally(() => searches.delete(name)),
+    );
   }
 
   #queryAll(keyspace: string, kind: Search): Promise<Location> {
@@ -110,9 +110,7 @@ export class Locator {
   }
 
   #queueOf(storeId: number): TaskQueue {
-    const queue = this.#leaderQueries.get(storeId) ?? new TaskQueue(RECHECKS);
-    this.#leaderQueries.set(storeId, queue);
-    return queue;
+    return this.#leaderQueries.getOrInsertComputed(storeId, () => new TaskQueue(RECHECKS));
   }
 
   async #query(storeId: number, name: string): Promise<LocateKeyspaceResponseInit> {

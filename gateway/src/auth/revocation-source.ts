@@ -75,8 +75,7 @@ export class RevocationSource {
   async #askStore(address: string): Promise<number> {
     const { net, clusterId } = this.#options;
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the gateway is shutting down");
-    const channel = this.#channels.get(address) ?? net.connect(address);
-    this.#channels.set(address, channel);
+    const channel = this.#channels.getOrInsertComputed(address, () => net.connect(address));
     try {
       const { beforeMs, storeAddresses } = await channel.unary(KvMethods.Revocation, { clusterId }, CALL);
       this.#listed = storeAddresses;

@@ -98,8 +98,7 @@ export class Users {
   /** Like {@link Users.login}, for a certificate that is valid from `notBeforeMs`. Refuses a revoked one. */
   async loginByCertificate(user: string, notBeforeMs: number): Promise<Login> {
     const login = await this.login(user);
-    const revocation = this.#revocations.get(user) ?? this.#watchRevocation(login);
-    this.#revocations.set(user, revocation);
+    const revocation = this.#revocations.getOrInsertComputed(user, () => this.#watchRevocation(login));
     if (!(await revocation.revokes(notBeforeMs))) return login;
     throw new Problem("PERMISSION_DENIED", `this certificate of ${user} is revoked: read its Secret again`, {
       caller: { user },

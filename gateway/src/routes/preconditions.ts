@@ -61,8 +61,7 @@ const queues = new WeakMap<RheaClient, KeyedQueue<string>>();
 
 /** Runs one task at a time for each key. Otherwise n callers that read and then write would need n² attempts. */
 function serialized<T>({ kv, key }: Call, task: () => Promise<T>): Promise<T> {
-  const queue = queues.get(kv) ?? new KeyedQueue<string>();
-  queues.set(kv, queue);
+  const queue = queues.getOrInsertComputed(kv, () => new KeyedQueue<string>());
   return queue.run(toLatin1(key), task);
 }
 

@@ -94,9 +94,7 @@ export const VALUE_COMMANDS = {
   reverseScan: (args) => scanning(args, (client, range) => client.reverseScan({ ...range, limit: args.keys.length })),
   iterator: (args) =>
     scanning(args, async (client, range) => {
-      const entries: Entry[] = [];
-      for await (const entry of client.iterator({ ...range, bufSize: 1 })) entries.push(entry);
-      return entries;
+      return await Array.fromAsync(client.iterator({ ...range, bufSize: 1 }));
     }),
   put: write("put"),
   putKeepingTtl: ({ key, fresh }) => callOf({ kind: "put", key, value: fresh(), keepTtl: true }),

@@ -10,9 +10,7 @@ export class Graph {
   readonly #outgoing = new Map<number, Edge[]>();
 
   add(from: number, to: number, label: string): void {
-    const edges = this.#outgoing.get(from) ?? [];
-    edges.push({ from, to, label });
-    this.#outgoing.set(from, edges);
+    this.#outgoing.getOrInsert(from, []).push({ from, to, label });
   }
 
   /** Returns the edges of a cycle in order, or none. Takes linear time, and does not recurse. */

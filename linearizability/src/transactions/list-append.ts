@@ -42,9 +42,7 @@ const isAborted = (txn: Transaction): boolean => txn.outcome.kind === "failed" |
 export function checkListAppend(history: readonly Transaction[]): string | undefined {
   const keys = new Map<string, KeyHistory>();
   const historyOf = (key: string): KeyHistory => {
-    const known = keys.get(key) ?? { writers: new Map<number, Transaction>(), reads: [], order: [] };
-    keys.set(key, known);
-    return known;
+    return keys.getOrInsertComputed(key, () => ({ writers: new Map<number, Transaction>(), reads: [], order: [] }));
   };
   const addReads = (reader: Transaction, lists: Lists): void => {
     for (const [key, list] of Object.entries(lists)) {

@@ -38,8 +38,7 @@ export async function observeSnapshot(
   bufSize: number,
 ): Promise<Observation["rows"]> {
   try {
-    const entries: Entry[] = [];
-    for await (const entry of snapshot.iterator({ bufSize })) entries.push(entry);
+    const entries = await Array.fromAsync(snapshot.iterator({ bufSize }));
     const rows = rowsOf(entries);
     const values = await snapshot.multiGet(keys);
     for (const [i, key] of keys.entries()) rows.set(key, values[i]?.toString() ?? "");

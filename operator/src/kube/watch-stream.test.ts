@@ -5,9 +5,7 @@ import * as fc from "fast-check";
 import { parseEvent, splitLines } from "./watch-stream.js";
 
 async function linesOf(chunks: readonly Uint8Array[], maxBytes = 1_000_000): Promise<string[]> {
-  const lines: string[] = [];
-  for await (const line of splitLines(Readable.from(chunks), maxBytes, "watch")) lines.push(line);
-  return lines;
+  return Array.fromAsync(splitLines(Readable.from(chunks), maxBytes, "watch"));
 }
 
 const hasCode = (code: string, message: RegExp) => ({ name: "RheaError", code, message });

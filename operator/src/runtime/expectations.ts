@@ -39,8 +39,7 @@ export class Expectations {
    * stall the key until a relist.
    */
   observeWrite(key: string, resource: Resource<KubeObject>, object: KubeObject, outcome: Write["outcome"]): void {
-    const own = this.#writes.get(key) ?? new Map<string, Write>();
-    this.#writes.set(key, own);
+    const own = this.#writes.getOrInsert(key, new Map<string, Write>());
     const atMs = this.#clock.monotonicMs();
     own.set(idOf(resource, objectKey(object)), { resource, object, outcome, atMs, isRelisting: false });
   }

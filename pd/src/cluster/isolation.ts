@@ -12,9 +12,7 @@ const parsed = new WeakMap<ClusterSettings, readonly string[]>();
 
 /** The labels that identify failure domains, widest first. */
 export function locationLabelsOf(settings: ClusterSettings): readonly string[] {
-  let labels = parsed.get(settings);
-  if (labels === undefined) parsed.set(settings, (labels = labelNames(settings.locationLabels)));
-  return labels;
+  return parsed.getOrInsertComputed(settings, () => labelNames(settings.locationLabels));
 }
 
 const shareDomain = (one: StoreView, other: StoreView, settings: ClusterSettings): boolean =>

@@ -391,9 +391,8 @@ export class OperationTable {
     this.#byTarget.delete(mergeOf(operation)?.target.regionId ?? 0);
     this.#countKind(operation, -1);
     this.#influence = undefined;
-    const total = this.#totals.get(`${operation.kind}/${state}`) ?? { kind: operation.kind, state, count: 0 };
-    total.count++;
-    this.#totals.set(`${operation.kind}/${state}`, total);
+    this.#totals.getOrInsertComputed(`${operation.kind}/${state}`, () => ({ kind: operation.kind, state, count: 0 }))
+      .count++;
     this.#finished.push(operation);
     if (this.#finished.length > MAX_FINISHED) this.#finished.shift();
     this.#updateBackoff(operation, nowMs);
@@ -469,9 +468,7 @@ export class OperationTable {
   #countInfluence(): Map<number, Mutable<Influence>> {
     const all = new Map<number, Mutable<Influence>>();
     const of = (storeId: number) => {
-      let influence = all.get(storeId);
-      if (influence === undefined) all.set(storeId, (influence = { ...NO_INFLUENCE }));
-      return influence;
+      return all.getOrInsertComputed(storeId, () => ({ ...NO_INFLUENCE }));
     };
     for (const operation of this.#running.values()) {
       const region = this.#view.regions.get(operation.regionId);

@@ -151,9 +151,7 @@ export class PluginRunner {
   }
 
   #fail(part: string, failure: Failure, error: string): void {
-    const counted = this.#failures.get(`${part}/${failure}`) ?? { part, failure, count: 0 };
-    counted.count++;
-    this.#failures.set(`${part}/${failure}`, counted);
+    this.#failures.getOrInsertComputed(`${part}/${failure}`, () => ({ part, failure, count: 0 })).count++;
     this.#logger.log("warn", "a plugin was skipped", { handler: part, code: failure, error });
   }
 }

@@ -46,8 +46,7 @@ class Group {
     const rng = this.#random;
     const time = createProcessTime(this.time, rng, { rate: 1, wallOffsetMs: 0, load: pickLoad(rng) });
     const network = this.#network.processNet(name, time);
-    const drive = this.disks.get(name) ?? createSimDisk(this.time, rng);
-    this.disks.set(name, drive);
+    const drive = this.disks.getOrInsertComputed(name, () => createSimDisk(this.time, rng));
     const disk = drive.view(time);
     const pd = await startMember(
       {

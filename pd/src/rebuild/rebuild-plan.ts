@@ -165,8 +165,7 @@ const DUPLICATE_ID =
 function groupUuidsById(storeReports: readonly StoreReport[]): ReadonlyMap<number, ReadonlySet<string>> {
   const uuidsById = new Map<number, Set<string>>();
   for (const { storeId, uuid } of storeReports.flatMap(({ store, knownStores }) => [store, ...knownStores])) {
-    const uuids = uuidsById.get(storeId) ?? new Set();
-    uuidsById.set(storeId, uuids.add(uuid));
+    uuidsById.getOrInsert(storeId, new Set()).add(uuid);
   }
   return uuidsById;
 }

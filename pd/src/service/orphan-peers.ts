@@ -26,8 +26,7 @@ export class OrphanPeerTracker {
   /** Records that `storeId` has `peerId`. Repeated calls keep the first time. */
   add(regionId: number, storeId: number, peerId: number, nowMs: number): void {
     if (this.#size >= MAX_CANDIDATES) return;
-    let candidates = this.#byRegion.get(regionId);
-    if (candidates === undefined) this.#byRegion.set(regionId, (candidates = new Map<number, Candidate>()));
+    const candidates = this.#byRegion.getOrInsert(regionId, new Map<number, Candidate>());
     if (candidates.has(peerId)) return;
     this.#size++;
     candidates.set(peerId, { storeId, peerId, atMs: nowMs });

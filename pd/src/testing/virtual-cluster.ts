@@ -497,8 +497,7 @@ export class VirtualCluster {
 
   #hold(storeId: number, regionId: number, peerId: number): void {
     const { held } = this.stores.get(storeId) ?? { held: new Map<number, Set<number>>() };
-    const peers = held.get(regionId) ?? new Set();
-    held.set(regionId, peers.add(peerId));
+    held.getOrInsert(regionId, new Set()).add(peerId);
   }
 
   #isLive(storeId: number): boolean {

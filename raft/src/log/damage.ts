@@ -140,7 +140,7 @@ function copiesAmong(segment: Buffer, records: readonly number[], frames: readon
   const byCrc = new Map<number, number[]>();
   for (const offset of records) {
     const crc = view.getUint32(offset, true);
-    byCrc.set(crc, [...(byCrc.get(crc) ?? []), offset]);
+    byCrc.getOrInsert(crc, []).push(offset);
   }
   const copied = new Set<number>();
   for (const other of frames.flatMap((frame) => recordOffsets(view, frame))) {

@@ -126,8 +126,7 @@ class Table {
   }
 
   add(row: string, column: string, outcome: Outcome): void {
-    const cells = this.#rows.get(row) ?? new Map<string, Set<Outcome>>();
-    this.#rows.set(row, cells);
+    const cells = this.#rows.getOrInsert(row, new Map<string, Set<Outcome>>());
     cells.set(column, (cells.get(column) ?? new Set()).add(outcome));
   }
 

@@ -175,10 +175,7 @@ export class StoreConditions {
   }
 
   #watermarkOf(group: Group): CommitWatermark {
-    let watermark = this.#watermarks.get(group);
-    if (watermark === undefined)
-      this.#watermarks.set(group, (watermark = new CommitWatermark(this.#options.activeWithinMs)));
-    return watermark;
+    return this.#watermarks.getOrInsertComputed(group, () => new CommitWatermark(this.#options.activeWithinMs));
   }
 
   #of(storeId: number): Condition {

@@ -25,9 +25,7 @@ export class ClientHistory {
   }
 
   record(kind: CounterEvent["kind"], key: string, value: number): void {
-    const events = this.#events.get(key) ?? [];
-    events.push({ kind, value, timeMs: this.#now() });
-    this.#events.set(key, events);
+    this.#events.getOrInsert(key, []).push({ kind, value, timeMs: this.#now() });
   }
 
   /**

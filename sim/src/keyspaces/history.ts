@@ -101,8 +101,7 @@ export class KeyspaceHistory {
    * creation must be recorded too.
    */
   observe(id: number, revision: number, nowMs: number): IncarnationHistory {
-    const recorded = this.incarnations.get(id) ?? new IncarnationHistory(this.incarnations.size);
-    this.incarnations.set(id, recorded);
+    const recorded = this.incarnations.getOrInsertComputed(id, () => new IncarnationHistory(this.incarnations.size));
     while (recorded.newest < revision) recorded.observedMs.push(nowMs);
     return recorded;
   }

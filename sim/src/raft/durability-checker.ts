@@ -142,9 +142,7 @@ export class DurabilityChecker {
 
   #durableOf(groupId: number, peerId: number): Durable {
     const key = `${groupId}/${peerId}`;
-    let durable = this.#durableByPeer.get(key);
-    if (durable === undefined) this.#durableByPeer.set(key, (durable = { highest: 0, term: 0, votes: new Map() }));
-    return durable;
+    return this.#durableByPeer.getOrInsertComputed(key, () => ({ highest: 0, term: 0, votes: new Map() }));
   }
 
   #recordDurable(groupId: number): void {

@@ -17,9 +17,7 @@ export function checkListOrder(
 ): string | undefined {
   const byKey = new Map<string, ListOperation[]>();
   for (const operation of operations) {
-    const ofKey = byKey.get(operation.op.key);
-    if (ofKey === undefined) byKey.set(operation.op.key, [operation]);
-    else ofKey.push(operation);
+    byKey.getOrInsert(operation.op.key, []).push(operation);
   }
   for (const [key, ofKey] of byKey) {
     const what = checkKey(ofKey, finalOf(key));

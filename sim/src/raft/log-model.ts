@@ -26,8 +26,7 @@ export function lastIndexOf(model: GroupLogModel): number {
 
 /** Applies a log record to the model. */
 export function applyRecord(table: LogModel, record: LogRecord): void {
-  const model = table.get(record.groupId) ?? fresh();
-  table.set(record.groupId, model);
+  const model = table.getOrInsertComputed(record.groupId, () => fresh());
   switch (record.kind) {
     case "created":
       Object.assign(model, fresh(), { peerId: record.peerId, truncatedIndex: record.index });

@@ -7,9 +7,7 @@ import { Timeline, fail, type SiteClients } from "./site-clients.js";
 import { untilStatus, type Site, type Sites } from "./sites.js";
 
 export async function namesIn(store: ObjectStore, prefix: string): Promise<string[]> {
-  const names: string[] = [];
-  for await (const { name } of store.list(prefix)) names.push(name);
-  return names;
+  return Array.fromAsync(store.list(prefix), ({ name }) => name);
 }
 
 /** Points the site's next agent at a copy of the bucket. Returns the copy. */

@@ -196,8 +196,7 @@ class Agreement {
 
   /** Records an observation, and returns the earlier one of the same subject if they differ. */
   #conflict(subject: string | object, observation: string): string | undefined {
-    const before = this.#observed.get(subject) ?? observation;
-    this.#observed.set(subject, before);
+    const before = this.#observed.getOrInsert(subject, observation);
     return before === observation ? undefined : before;
   }
 }

@@ -154,7 +154,7 @@ export class Watcher implements Observation {
         atMs: queue.nowMs,
       };
       const name = String(key);
-      events.set(name, [...(events.get(name) ?? []), seen]);
+      events.getOrInsert(name, []).push(seen);
       // A bulk write has a hundred times the events.
       const weight = this.isSteady ? 0 : name.includes("/c") ? 0.01 : 1;
       if (random.chance(leaves * weight)) return;

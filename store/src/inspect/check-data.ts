@@ -210,8 +210,7 @@ async function readClears({ kv, findings }: Check): Promise<Claim[]> {
 async function checkChangeLogs({ kv, findings, checked }: Check, regions: readonly StoppedRegion[]): Promise<void> {
   const readers = new Map<number, number[]>();
   for (const { regionId, record } of regions)
-    for (const { logId } of record?.recording?.segments ?? [])
-      readers.set(logId, [...(readers.get(logId) ?? []), regionId]);
+    for (const { logId } of record?.recording?.segments ?? []) readers.getOrInsert(logId, []).push(regionId);
   await findings.scan(STORE, kv, keys.CHANGE_LOG_RANGE, async ({ key, value }) => {
     const logId = keys.sequenceOfKey(key);
     const log = await findings.attempt(STORE, "the record of a changelog", () => decodeChangeLog(value));

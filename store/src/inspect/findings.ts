@@ -32,8 +32,7 @@ export class Findings {
 
   add(subject: Subject, what: string, key?: string): void {
     const text = JSON.stringify([subject, what]);
-    const finding = this.#byText.get(text) ?? { subject, what, count: 0, keys: [] };
-    this.#byText.set(text, finding);
+    const finding = this.#byText.getOrInsertComputed(text, () => ({ subject, what, count: 0, keys: [] }));
     finding.count++;
     if (key !== undefined && finding.keys.length < NAMED_KEYS) finding.keys.push(key);
   }

@@ -30,8 +30,7 @@ export function createPressureMeasure(
       const { regionId } = region;
       const indexBytes = byRegion.get(regionId);
       if (indexBytes === undefined) continue;
-      const rate = rates.get(region) ?? { read: new MovingRate(), write: new MovingRate() };
-      rates.set(region, rate);
+      const rate = rates.getOrInsertComputed(region, () => ({ read: new MovingRate(), write: new MovingRate() }));
       const { total } = region.load;
       const readLoad = rate.read.sample(loadOf(total.keysRead, total.bytesRead), elapsedMs);
       const writeLoad = rate.write.sample(loadOf(total.keysWritten, total.bytesWritten), elapsedMs);

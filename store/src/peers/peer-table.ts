@@ -20,9 +20,7 @@ export class PeerTable {
   #destroyedLoad = NO_LOAD;
 
   handle(region: Region): RegionHandle {
-    const handle = this.#handles.get(region) ?? createRegionHandle(region);
-    this.#handles.set(region, handle);
-    return handle;
+    return this.#handles.getOrInsertComputed(region, () => createRegionHandle(region));
   }
 
   /** Read and write counters since startup. They include destroyed peers, so they never decrease. */

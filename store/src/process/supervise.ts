@@ -35,8 +35,7 @@ export async function superviseStore(initial: StoreConfig, dependencies: Supervi
     await replaceDamaged(damage, config, { env, isStopped, onPhase, isPinned });
   };
   for (let config = initial; !signal.isStopped;) {
-    let finish: (refusal: RheaError | undefined) => void = () => undefined;
-    const ended = new Promise<RheaError | undefined>((resolve) => (finish = resolve));
+    const { promise: ended, resolve: finish } = Promise.withResolvers<RheaError | undefined>();
     const starting = startStore(config, {
       ...dependencies,
       ...(fakePd === undefined && {

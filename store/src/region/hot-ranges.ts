@@ -68,8 +68,7 @@ export class HotRanges {
     if (this.#hotPerSecond === 0 || tookMs < this.#windowMs) return [];
     const regions = new Map<string, { of: Sampled["descriptor"]; keys: string[] }>();
     for (const { of, key } of this.#samples) {
-      const region = regions.get(nameOf(of)) ?? { of, keys: [] };
-      regions.set(nameOf(of), region);
+      const region = regions.getOrInsertComputed(nameOf(of), () => ({ of, keys: [] }));
       region.keys.push(key);
     }
     const before = this.#streaks;

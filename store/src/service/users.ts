@@ -49,8 +49,6 @@ export class Users {
     // Weights are looked up by a client's bare name, which cannot contain a slash.
     const key = role === "client" ? name : `${role}/${name}`;
     const id = role === "client" ? crc32(Buffer.from(name)) : 0;
-    const user = this.#users.get(key) ?? new User(id, this.#admission.tenant("user", key));
-    this.#users.set(key, user);
-    return user;
+    return this.#users.getOrInsertComputed(key, () => new User(id, this.#admission.tenant("user", key)));
   }
 }

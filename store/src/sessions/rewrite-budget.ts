@@ -18,9 +18,7 @@ export class RewriteBudget {
 
   /** For an applied command, wherever it was proposed. */
   spend(user: number, bytes: number): void {
-    const bucket = this.#users.get(user) ?? new TokenBucket(LIMIT);
-    bucket.take(bytes, this.#clock.monotonicMs());
-    this.#users.set(user, bucket);
+    this.#users.getOrInsertComputed(user, () => new TokenBucket(LIMIT)).take(bytes, this.#clock.monotonicMs());
   }
 
   isUsedUp(user: number): boolean {

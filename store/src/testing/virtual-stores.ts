@@ -49,8 +49,7 @@ export class VirtualStores {
   async start(storeId: number): Promise<void> {
     const time = createProcessTime(this.time, this.#random, { rate: 1, wallOffsetMs: 0 });
     const network = this.net.sim.processNet(`store-${storeId}`, time);
-    const drive = this.#disks.get(storeId) ?? createSimDisk(this.time, this.#random);
-    this.#disks.set(storeId, drive);
+    const drive = this.#disks.getOrInsertComputed(storeId, () => createSimDisk(this.time, this.#random));
     this.#running.set(storeId, { parts: [time, network] });
     const { clock, scheduler } = time;
     const [disk, net] = [drive.view(time), this.#countingCalls(network.net)];

@@ -49,8 +49,7 @@ export class AttemptQueue {
 
   /** `operations`: in key order. `mayWriteAll`: for a procedure, whose operations list no writes. */
   enter(operations: readonly KeyValue[], mayWriteAll: boolean): QueuedAttempt {
-    let endWait: Entry["endWait"] = () => undefined;
-    const waitResult = new Promise<WaitResult>((resolve) => (endWait = resolve));
+    const { promise: waitResult, resolve: endWait } = Promise.withResolvers<WaitResult>();
     const keys = modesOf(operations, mayWriteAll);
     const [firstKey = ""] = [...keys].find(([, mode]) => mode === "exclusive") ?? keys.keys();
     const entry: Entry = { operations, keys, firstKey, arrival: ++this.#arrivals, endWait };

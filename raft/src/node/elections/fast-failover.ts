@@ -76,9 +76,7 @@ export class FastFailover {
     const steps = new Map<number, Group[]>();
     for (const candidate of leaderless) {
       const step = rng.int(STEPS);
-      const batch = steps.get(step);
-      if (batch === undefined) steps.set(step, [candidate]);
-      else batch.push(candidate);
+      steps.getOrInsert(step, []).push(candidate);
     }
     for (const [step, batch] of steps) {
       this.#schedule(((step + 1) * limits.tickMs) / STEPS, () => {

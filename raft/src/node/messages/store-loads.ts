@@ -9,8 +9,6 @@ export class StoreLoads {
   readonly #loads = new Map<number, SharedLoad>();
 
   of(storeId: number): SharedLoad {
-    let load = this.#loads.get(storeId);
-    if (load === undefined) this.#loads.set(storeId, (load = { bytes: 0 }));
-    return load;
+    return this.#loads.getOrInsertComputed(storeId, () => ({ bytes: 0 }));
   }
 }

@@ -232,8 +232,7 @@ describe("raft host: groups in which nothing happens", () => {
       if (path !== BATCHES || RaftBatch.decode(bytes).handshake !== null) return bytes;
       const dice = cluster.rng.int(10);
       if (dice < 2) return undefined;
-      const kept = links.get(`${from} ${to}`) ?? [];
-      links.set(`${from} ${to}`, kept);
+      const kept = links.getOrInsert(`${from} ${to}`, []);
       kept.push(bytes);
       return dice < 4 ? (kept[cluster.rng.int(kept.length)] ?? bytes) : bytes;
     };

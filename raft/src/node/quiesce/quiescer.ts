@@ -359,8 +359,6 @@ export class Quiescer {
   }
 
   #leaderSet(storeId: number): LeaderSet<Group> {
-    let set = this.#led.get(storeId);
-    if (set === undefined) this.#led.set(storeId, (set = new LeaderSet<Group>(storeId)));
-    return set;
+    return this.#led.getOrInsertComputed(storeId, () => new LeaderSet<Group>(storeId));
   }
 }

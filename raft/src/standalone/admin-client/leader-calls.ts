@@ -35,8 +35,7 @@ export class LeaderCalls {
   /** Calls one process, once. */
   async callAt(address: string, method: CliMethod, request: CliRequestInit, timeoutMs: number): Promise<CliResponse> {
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the CliService client is closed");
-    const channel = this.#channels.get(address) ?? this.#options.net.connect(address);
-    this.#channels.set(address, channel);
+    const channel = this.#channels.getOrInsertComputed(address, () => this.#options.net.connect(address));
     return channel.unary(method, request, { timeoutMs: Math.max(1, timeoutMs) }).catch((cause: unknown) => {
       if (!this.#isClosed) throw cause;
       throw new RheaError("SHUTTING_DOWN", `the CliService client was closed before ${address} answered`, { cause });

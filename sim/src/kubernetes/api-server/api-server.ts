@@ -287,8 +287,7 @@ export class ApiServer {
       copy({ ...withDefaults(resource.kind, { ...identityOf(resource), ...admitted }, number), metadata }),
     ) as unknown as StoredObject;
     this.version++;
-    let kind = this.#objects.get(resource.plural);
-    if (kind === undefined) this.#objects.set(resource.plural, (kind = new Map<string, Entry>()));
+    const kind = this.#objects.getOrInsert(resource.plural, new Map<string, Entry>());
     kind.set(pathOf(key), { object, managers });
     this.#notify(resource, "ADDED", object, undefined, options.manager);
     return object;
@@ -383,8 +382,7 @@ export class ApiServer {
       previous,
       manager,
     };
-    let history = this.#history.get(plural);
-    if (history === undefined) this.#history.set(plural, (history = []));
+    const history = this.#history.getOrInsert(plural, []);
     history.push(entry);
     if (history.length > HISTORY_LIMIT) {
       const dropped = history.splice(0, HISTORY_LIMIT / 2);

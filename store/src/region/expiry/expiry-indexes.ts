@@ -77,8 +77,7 @@ export class ExpiryIndexes {
     const runs = runIds.flatMap((id) => {
       const record = this.#kv.get(expiryRunKey(id));
       if (record === undefined) return [];
-      const run = loaded.get(id) ?? new IndexRun(id, regionId, decodeExpiryRun(record).entryCount);
-      loaded.set(id, run);
+      const run = loaded.getOrInsertComputed(id, () => new IndexRun(id, regionId, decodeExpiryRun(record).entryCount));
       run.references++;
       return run;
     });

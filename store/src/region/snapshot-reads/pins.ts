@@ -60,8 +60,7 @@ export class Pins {
    * which callers use for no pin.
    */
   add(region: RegionView, range: KeyRange, user: number): number {
-    const own: UserPins = this.#users.get(user) ?? { pins: new Map(), evictable: new Map(), bytes: 0 };
-    this.#users.set(user, own);
+    const own = this.#users.getOrInsertComputed(user, () => ({ pins: new Map(), evictable: new Map(), bytes: 0 }));
     const state = region.context.overlay.pinRange(namespaceRange(DATA, range.start, range.end));
     const [{ timestamp }, now] = [region.time, region.time.now()];
     const time = { timestamp, now: (): number => now };

@@ -20,8 +20,7 @@ export class IntentAges {
     for (const key of access.range ? [...holders.keys(), ...shares.keys()] : access.keys) {
       const id = access.isRead ? holders.get(key) : idOn(key);
       if (id === undefined || !touchesAny(access, [key])) continue;
-      const seen = this.#seen.get(key) ?? { id, sinceMs: nowMs };
-      this.#seen.set(key, seen);
+      const seen = this.#seen.getOrInsertComputed(key, () => ({ id, sinceMs: nowMs }));
       oldestMs = Math.max(oldestMs ?? 0, nowMs - seen.sinceMs);
     }
     return oldestMs;

@@ -27,9 +27,8 @@ export class KeyQueue<T extends KeyRequest> {
 
   add(request: T): void {
     for (const key of request.keys.keys()) {
-      const queue = this.#queues.get(key) ?? [];
+      const queue = this.#queues.getOrInsert(key, []);
       queue.splice(queue.findLastIndex((queued) => this.#precedes(queued, request)) + 1, 0, request);
-      this.#queues.set(key, queue);
     }
   }
 

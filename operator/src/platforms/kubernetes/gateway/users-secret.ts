@@ -55,7 +55,7 @@ export function serviceAccountProblems({ users = [], gateway }: RheaClusterSpec)
   for (const user of users)
     for (const { namespace, name } of user.serviceAccounts ?? []) {
       const object = `ServiceAccount ${namespace}/${name}`;
-      owners.set(object, [...(owners.get(object) ?? []), user.name]);
+      owners.getOrInsert(object, []).push(user.name);
     }
   if (gateway === undefined && owners.size > 0)
     return [

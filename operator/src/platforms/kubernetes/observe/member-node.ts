@@ -53,8 +53,7 @@ function nodeOfHost(hostname: string, nodes: ReadonlyMap<string, Node>): Node | 
 
 function describeNode(name: string, node: Node | undefined, { times, goneNodes }: NodeSources): Host {
   if (node === undefined) {
-    const sinceMs = goneNodes.get(name) ?? times.nowMs;
-    goneNodes.set(name, sinceMs);
+    const sinceMs = goneNodes.getOrInsert(name, times.nowMs);
     return { name, state: "gone", sinceMs, isCordoned: false, labels: {} };
   }
   goneNodes.delete(name);

@@ -86,9 +86,7 @@ export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
 function makeApiServer() {
   const stores = new Map<string, Map<string, KubeObject>>();
   const storeOf = (resource: Resource<KubeObject>) => {
-    const store = stores.get(resource.plural) ?? new Map<string, KubeObject>();
-    stores.set(resource.plural, store);
-    return store;
+    return stores.getOrInsert(resource.plural, new Map<string, KubeObject>());
   };
   let version = 100;
   const put = (resource: Resource<KubeObject>, object: KubeObject): KubeObject => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { requireNode } from "@rhea/common/env-node";
 import { PINNED_VERSION } from "../images/pinned-node.mjs";
 import { OLDEST_NODE, nodeRefusal } from "./node-version.mjs";
 import { ROOT } from "./setup.mjs";
@@ -11,6 +12,12 @@ describe("the oldest Node", () => {
     const isRefused = (/** @type {string} */ version) => nodeRefusal(version) !== undefined;
     assert.deepEqual(["8.17.0", "24.16.0", "26.9.1"].map(isRefused), [true, true, true]);
     assert.deepEqual(["26.10.0", "26.100.0", "27.0.0"].map(isRefused), [false, false, false]);
+  });
+
+  it("is the same for the libraries", () => {
+    requireNode(`${OLDEST_NODE}.0`);
+    for (const version of ["24.16.0", "26.9.1"])
+      assert.throws(() => requireNode(version), { code: "VERSION_UNSUPPORTED", message: nodeRefusal(version) });
   });
 
   it("is the image's, and every package's `engines` names it", () => {

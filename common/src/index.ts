@@ -24,6 +24,7 @@ export {
   prefixedLatin1,
   toLatin1,
 } from "./bytes.js";
+export { SLAB_BYTES, retainedCopy } from "./slab.js";
 export { crc32, crc32OfLatin1 } from "./crc32.js";
 export { jsonLine } from "./json-line.js";
 export { SAME_ROLE, callerOf, callerUri, refusalOf, requireOwnName, whyRefused } from "./caller.js";

@@ -22,5 +22,4 @@ export type { Replica } from "./replica/replica.js";
 export { leastRevisionOf } from "./state/keyspace-state.js";
 export { ROW, ROW_OVERHEAD } from "./state/rows.js";
 export type { LiveMemory } from "./memory-pressure.js";
-export { SLAB_BYTES } from "./unpooled.js";
 export { parseKeyspaceRoutes, type KeyspaceRoutes } from "./routing/keyspace-routes.js";

@@ -1,6 +1,6 @@
 /** The client in Node: real clock, timers, randomness and gRPC. */
 import { RheaError, type TlsFiles } from "@rhea/common";
-import { keepAliveScheduler, nodeClock, nodeRng, onCollected } from "@rhea/common/env-node";
+import { keepAliveScheduler, nodeClock, nodeRng, onCollected, requireNode } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
@@ -37,6 +37,7 @@ export interface Connection {
 }
 
 function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientEnvironment>): ClientEnvironment {
+  requireNode();
   if (environment.net !== undefined && (tls !== undefined || dial !== undefined)) {
     throw new RheaError(
       "INVALID_ARGUMENT",

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { growingPercent } from "./buffer-gc.js";
 
 /** Runs `body` in a new process, and returns the number that it prints. */
 function measure(body: string): number {
   const script = `
     import { GCProfiler } from "node:v8";
     import { freeBuffersEarly } from ${JSON.stringify(new URL("buffer-gc.ts", import.meta.url).href)};
+    import { mock } from "node:test";
+    mock.timers.enable({ apis: ["setTimeout"] });
     freeBuffersEarly();
     gc();
     ${body}`;
@@ -15,6 +18,13 @@ function measure(body: string): number {
   assert.doesNotMatch(stderr, /flag/);
   return parseInt(stdout);
 }
+
+describe("the heap's growth between full collections", () => {
+  it("is the wanted number of bytes, within 30% and 150% of the heap", () => {
+    const percents = [50, 96, 160, 320, 2_000].map((mib) => growingPercent(mib << 20, 96 << 20));
+    assert.deepEqual(percents, [150, 100, 60, 30, 30]);
+  });
+});
 
 describe("freeBuffersEarly @slow", function () {
   this.timeout(60_000);
@@ -32,15 +42,26 @@ describe("freeBuffersEarly @slow", function () {
     assert.ok(keptBytes < 2 ** 20, `${keptBytes} bytes were kept`);
   });
 
-  if (parseInt(process.versions.node) <= 24)
-    it("needs few full collections for 2 GiB of short-lived buffers beside a large heap", () => {
-      const count = measure(`
-        globalThis.index = Array.from({ length: 1_000_000 }, (_, revision) => ({ versions: [revision] }));
-        gc();
-        const profiler = new GCProfiler();
-        profiler.start();
-        for (let row = 0; row < 32_768; row++) Buffer.allocUnsafeSlow(65_536);
-        console.log(String(profiler.stop().statistics.filter(({ gcType }) => gcType === "MarkSweepCompact").length));`);
-      assert.ok(count <= 2, `${count} full collections`);
-    });
+  it("holds a few of 512 MiB of short-lived buffers at a time", () => {
+    const heldBytes = measure(`
+      let most = 0;
+      for (let row = 0; row < 2_048; row++) {
+        Buffer.allocUnsafeSlow(256 << 10);
+        if (row % 8 === 0) mock.timers.tick(128);
+        most = Math.max(most, process.memoryUsage().arrayBuffers);
+      }
+      console.log(String(most));`);
+    assert.ok(heldBytes < 32 << 20, `${heldBytes} bytes were held`);
+  });
+
+  it("forces no collection while V8 marks the heap in steps", () => {
+    const forced = measure(`
+      globalThis.index = Array.from({ length: 1_000_000 }, (_, revision) => ({ versions: [revision] }));
+      const profiler = new GCProfiler();
+      const collectionsIn = (work) => (profiler.start(), work(), profiler.stop().statistics.map(({ gcType }) => gcType));
+      const grow = () => index.push(Buffer.allocUnsafeSlow(16 << 20));
+      while (collectionsIn(grow).at(-1) !== "IncrementalMarking");
+      console.log(String(collectionsIn(() => mock.timers.tick(128)).length));`);
+    assert.equal(forced, 0);
+  });
 });

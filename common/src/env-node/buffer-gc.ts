@@ -1,12 +1,77 @@
-import { setFlagsFromString } from "node:v8";
+/**
+ * Garbage collection for a program that moves much data. Dead buffers count as heap growth, and V8 by itself frees up
+ * to 128 MiB of them only in a full collection, which marks the whole heap.
+ */
+import { GCProfiler, getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
+/** New buffers that start a minor collection. With fewer, more of those that calls still use would be promoted. */
+const YOUNG_BUFFER_BYTES = 12 << 20;
+const MIN_POLL_MS = 2;
+const MAX_POLL_MS = 128;
+
+/** Returns V8's function that forces a collection, by default a full one. */
+export function exposeGc(): (options?: { type: "minor" }) => void {
+  setFlagsFromString("--expose-gc");
+  return runInNewContext("gc") as () => void;
+}
+
+/** The value of `--heap-growing-percent` that lets a heap grow by about `growthBytes` between full collections. */
+export function growingPercent(heapBytes: number, growthBytes: number): number {
+  // In steps of 10, so that the flag seldom changes.
+  return Math.min(150, Math.max(30, 10 * Math.round((10 * growthBytes) / heapBytes)));
+}
+
+let percent = 0;
 
 /**
- * For a program that moves much data. Has V8 free short-lived buffers in minor collections. They count as heap growth
- * until then, and would start one full collection after another.
+ * Lets the heap, with its buffers, grow by about `growthBytes` between full collections, instead of to four times its
+ * live size. V8 takes only a percentage, so call this again as the heap changes.
  */
+export function limitHeapGrowth(growthBytes: number): void {
+  const wanted = growingPercent(getHeapStatistics().used_heap_size, growthBytes);
+  if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${(percent = wanted)}`);
+}
+
+let isPolling = false;
+
+/** Frees short-lived buffers in minor collections, from now on. Keeps no process alive. */
 export function freeBuffersEarly(): void {
+  if (isPolling) return;
+  isPolling = true;
+  // They would count until a background thread has freed them.
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
-  // Young buffers start a minor collection at four times this size, whatever --max-semi-space-size says. With Node 24's
-  // default that is 128 MiB, and a full collection comes first. Node 20 and 26 lack the flag.
-  if (process.versions.v8.startsWith("13.")) setFlagsFromString("--scavenger-max-new-space-capacity-mb=8");
+  const gc = exposeGc();
+  const isMarking = watchMarking();
+  let lowBytes = bufferBytes();
+  let lastBytes = lowBytes;
+  const poll = (lastDelayMs: number): void => {
+    const bytes = bufferBytes();
+    const isBusy = Math.abs(bytes - lastBytes) > YOUNG_BUFFER_BYTES / 8;
+    // While V8 marks in steps, a forced collection would finish the marking in one long pause.
+    if (!isMarking() && bytes > lowBytes + YOUNG_BUFFER_BYTES) {
+      gc({ type: "minor" });
+      lowBytes = Infinity;
+    }
+    lastBytes = bufferBytes();
+    lowBytes = Math.min(lowBytes, lastBytes);
+    const delayMs = isBusy ? MIN_POLL_MS : Math.min(2 * lastDelayMs, MAX_POLL_MS);
+    setTimeout(poll, delayMs, delayMs).unref();
+  };
+  poll(MAX_POLL_MS);
+}
+
+const bufferBytes = (): number => getHeapStatistics().external_memory;
+
+/** Returns a function that tells whether a full collection is under way. A PerformanceObserver would be told late. */
+function watchMarking(): () => boolean {
+  const profiler = new GCProfiler();
+  let isMarking = false;
+  profiler.start();
+  return () => {
+    for (const { gcType } of profiler.stop().statistics)
+      if (gcType === "IncrementalMarking" || gcType === "MarkSweepCompact") isMarking = gcType === "IncrementalMarking";
+    profiler.start();
+    return isMarking;
+  };
 }

@@ -14,5 +14,6 @@ export { expandHome, readTextFile, readUserFile } from "./user-files.js";
 export { freeGradually } from "./free-gradually.js";
 export { openAuditLog, type ProcessAuditLog } from "./audit-log.js";
 export { maxOpenFiles } from "./open-files.js";
-export { freeBuffersEarly } from "./buffer-gc.js";
+export { requireNode } from "./node-version.js";
+export { exposeGc, freeBuffersEarly, limitHeapGrowth } from "./buffer-gc.js";
 export { bypassesProxy } from "./no-proxy.js";

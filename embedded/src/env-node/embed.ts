@@ -17,6 +17,7 @@ import {
   nodeScheduler,
   readUserFile,
   onCollected,
+  requireNode,
 } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { HandlerQueue } from "../handlers.js";
@@ -97,6 +98,7 @@ function keyBytes(key: unknown): Uint8Array {
 
 /** {@link embed} with the log and snapshots on a disk of the caller's choice. */
 export async function embedOn(disk: Disk, options: EmbedOptions): Promise<EmbeddedRhea> {
+  requireNode();
   const planned = planNode(settingsOf(options, expandHome));
   const plan = { ...planned, client: { ...planned.client, ...options.client } };
   const { security } = plan;

@@ -1,12 +1,16 @@
 /** The process `rhea-gateway`: `rhea-gateway --pd HOST:PORT`, every key also by file and environment. */
 import { setFlagsFromString } from "node:v8";
-import type { LogLevel } from "@rhea/common";
-import { createLogger, readProcessConfig, runMain } from "@rhea/common/env-node";
+import { SLAB_BYTES, type LogLevel } from "@rhea/common";
+import { createLogger, freeBuffersEarly, limitHeapGrowth, readProcessConfig, runMain } from "@rhea/common/env-node";
 import { GATEWAY_CONFIG, startGateway } from "../index.js";
 
-// By default the heap grows to four times its live size, and thousands of watches make V8 take every request for
-// long-lived.
-setFlagsFromString("--heap-growing-percent=25");
+const HEAP_GROWTH_BYTES = 24 << 20;
+
+Buffer.poolSize = SLAB_BYTES;
+freeBuffersEarly();
+limitHeapGrowth(HEAP_GROWTH_BYTES);
+setInterval(limitHeapGrowth, 1_000, HEAP_GROWTH_BYTES).unref();
+// Thousands of watches would make V8 take every request for long-lived.
 setFlagsFromString("--no-allocation-site-pretenuring");
 
 runMain("rhea-gateway", async (context) => {

@@ -1,10 +1,12 @@
 /** The process `rhea-pd`: `rhea-pd --config pd.yaml`, every key also by flag and environment. */
-import type { LogLevel } from "@rhea/common";
+import { SLAB_BYTES, type LogLevel } from "@rhea/common";
 import { createLogger, openAuditLog, readProcessConfig, runMain } from "@rhea/common/env-node";
 import { PD_CONFIG, startPd } from "../env-node/index.js";
 
 /** The free space that an audit file leaves on the data volume. */
 const RESERVE_BYTES = 512 << 20;
+
+Buffer.poolSize = SLAB_BYTES;
 
 runMain("rhea-pd", async (context) => {
   const { shutdown } = context;

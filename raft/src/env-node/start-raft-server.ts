@@ -8,6 +8,7 @@ import {
   nodeRng,
   nodeScheduler,
   type LevelLogger,
+  requireNode,
 } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import type { RaftServer, RaftServerGroup, RaftServerOptions } from "../standalone/server/api.js";
@@ -72,6 +73,7 @@ const GROUP_OPTIONS: Record<keyof RaftServerGroup, true> = {
  *   if the address is taken.
  */
 export async function startRaftServer(options: NodeRaftServerOptions): Promise<RaftServer> {
+  requireNode();
   const { tls } = options;
   const logger = adaptLogger(options.logger ?? silentLogger);
   warnOfUnknown(options, SERVER_OPTIONS, "startRaftServer");

@@ -50,7 +50,7 @@ export function compactChunks(stream: Readable): () => void {
   return forward;
 }
 
-/** Avoids Node's buffer pool, where a small buffer retains 8 KiB. */
+/** Avoids Node's buffer pool, where a small buffer retains a whole slab. */
 function copyOf(bytes: Buffer | undefined, size: number): Buffer {
   const copy = Buffer.allocUnsafeSlow(size);
   bytes?.copy(copy);

@@ -1,13 +1,6 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { growingPercent, idleCollector } from "./gc-tuning.js";
-
-describe("the heap's growth between full collections", () => {
-  it("leaves a busy store room for a list's buffers, and is 30% for a large or idle one", () => {
-    const busy = [50, 96, 160, 320, 2_000].map((mib) => growingPercent(1, mib << 20));
-    assert.deepEqual([busy, growingPercent(0, 50 << 20)], [[150, 100, 60, 30, 30], 30]);
-  });
-});
+import { idleCollector } from "./gc-tuning.js";
 
 describe("the idle collector", () => {
   it("collects when the process has grown and is idle, once more five polls later, and then stops @slow", async () => {

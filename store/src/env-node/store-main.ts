@@ -1,6 +1,6 @@
 /** The store process on Node: configuration, status pages, signals. */
 import { getHeapStatistics } from "node:v8";
-import { tlsFiles, type LogLevel, type Logger } from "@rhea/common";
+import { SLAB_BYTES, tlsFiles, type LogLevel, type Logger } from "@rhea/common";
 import {
   createLogger,
   nodeClock,
@@ -14,7 +14,6 @@ import {
   type ProcessAuditLog,
 } from "@rhea/common/env-node";
 import { certificateExpiries, memberNet, startStatusServer } from "@rhea/rpc";
-import { SLAB_BYTES } from "@rhea/etcd";
 import { bcryptInWorker, openEtcdPort } from "@rhea/etcd/env-node";
 import { auditedNet } from "../audit/audited-net.js";
 import type { Procedure } from "../base/api.js";
@@ -43,7 +42,6 @@ export async function storeMain(context: MainContext): Promise<void> {
 
 function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): void {
   keepHeapSmall({ servesKeyspaces: config["etcd.address"] !== undefined });
-  // Needed even without an etcd port, because other stores forward calls here.
   Buffer.poolSize = SLAB_BYTES;
   watchLiveMemory((live) => storeNow()?.engine.keyspaces.all.onMeasured(live));
 }

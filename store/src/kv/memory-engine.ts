@@ -4,6 +4,7 @@
  * guarantees are those of the interface.
  */
 import {
+  retainedCopy,
   isError,
   createOrderedMap,
   RheaError,
@@ -53,7 +54,7 @@ class MemoryBatch implements KvBatch {
   readonly operations: JournalOperation[] = [];
 
   put(key: string, value: Uint8Array): void {
-    this.operations.push({ key, value: Buffer.from(value) });
+    this.operations.push({ key, value: retainedCopy(value) });
   }
 
   delete(key: string): void {

@@ -3,21 +3,20 @@
  * replica fills it at apply, so a new leader can respond to retries. A retry whose result is lost is still not applied
  * twice.
  */
-import { EMPTY_BYTES, toLatin1, type Clock } from "@rhea/common";
+import { EMPTY_BYTES, SLAB_BYTES, retainedCopy, toLatin1, type Clock } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 
 const MAX_BYTES = 32 << 20;
 /** Twice the default timeout of a client call. */
 const KEEP_MS = 20_000;
-/** A shorter result counts as this size, because it may pin a whole slab of Node's buffer pool. */
-const POOL_BYTES = 8 << 10;
 
 type Identity = Pick<Command, "clientId" | "seq"> & Partial<Pick<Command, "idempotency">>;
 
 /** Two regions may each have applied another request with one idempotency key. */
 const keyOf = ({ clientId, seq, idempotency }: Identity, user: number): string =>
   `${toLatin1(clientId)}${seq}/${user}/${toLatin1(idempotency?.fingerprint ?? EMPTY_BYTES)}`;
-const weightOf = (result: Uint8Array): number => Math.max(result.length, POOL_BYTES);
+/** A short result may pin a whole slab. */
+const weightOf = (result: Uint8Array): number => Math.max(result.length, SLAB_BYTES);
 
 export class LargeResults {
   readonly #clock: Clock;
@@ -40,7 +39,8 @@ export class LargeResults {
   put(command: Identity, user: number, result: Uint8Array): void {
     const key = keyOf(command, user);
     if (this.#results.has(key)) return;
-    this.#results.set(key, { result, untilMs: this.#clock.monotonicMs() + KEEP_MS });
+    const own = result.buffer.byteLength > weightOf(result) ? retainedCopy(result) : result;
+    this.#results.set(key, { result: own, untilMs: this.#clock.monotonicMs() + KEEP_MS });
     this.#bytes += weightOf(result);
     if (this.#bytes > MAX_BYTES) this.trim();
   }

@@ -111,7 +111,7 @@ describe("an upgrade from the feature level before", function () {
       ...["--address", addressOf(name), "--status-address", "127.0.0.1:0"],
       ...["--cluster-key-file", keyFile],
       ...(isStore ? ["--procedures", procedure] : []),
-      ...(members.length === 0 ? [] : [isStore ? "--pd" : "--join", members.join(",")]),
+      ...(members.length === 0 ? ["--initial-state", "new"] : [isStore ? "--pd" : "--join", members.join(",")]),
     ]);
     parts.set(name, await ready(process, 60_000));
   };

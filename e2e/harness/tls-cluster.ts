@@ -153,6 +153,7 @@ export class TlsCluster {
         ...(name === "store-2" ? [] : ["--debug-pages"]),
         ...(role === "store" ? ["--pd", this.address(PD), ...this.#storeFlags] : []),
         ...(this.flags[name] ?? []),
+        ...(name === PD && this.flags[name]?.includes("--initial-state") !== true ? ["--initial-state", "new"] : []),
       ]);
       this.processes.set(name, running);
       await running.says(/ready: /, 60_000);

@@ -30,7 +30,7 @@ export async function initialState(
   const before = readState(layout);
   if (before === undefined) {
     refuseLostState(layout);
-    refuseTakenPaths(layout, nameOf(first));
+    refuseTakenPaths(layout);
   }
   const state =
     before === undefined

@@ -23,23 +23,30 @@ export function ownLogs({ logsDir }: Layout, clusterName: string): string[] {
   return matching(logsDir, String.raw`(${memberOf(clusterName)}|${JOB})\.log`);
 }
 
-/** All that a cluster makes once it has a state file. */
-function clusterPaths(layout: Layout, clusterName: string): string[] {
+/** What is named after the cluster's processes. */
+function memberPaths(layout: Layout, clusterName: string): string[] {
   const member = memberOf(clusterName);
   return [
     ...matching(layout.storeDir(""), member),
     ...matching(layout.pdDir(""), member),
-    ...matching(layout.logsDir, String.raw`(${member}|${JOB})\.log(\.1)?|${member}\.audit\.jsonl(\..+)?`),
-    ...matching(join(layout.operatorDir, "config"), String.raw`${member}\.yaml(\.\w+)?`),
+    ...matching(layout.logsDir, String.raw`${member}\.(log|audit\.jsonl)(\.1)?`),
+    ...matching(join(layout.operatorDir, "config"), String.raw`${member}\.yaml`),
+  ];
+}
+
+/** What has a name that a user's file could have too. A cluster makes these only once it has a state file. */
+function commonPaths(layout: Layout): string[] {
+  return [
+    ...matching(layout.logsDir, String.raw`${JOB}\.log(\.1)?`),
     ...matching(join(layout.operatorDir, "jobs"), JOB),
-    ...matching(layout.operatorDir, String.raw`(cluster\.key|report\.json)(\.\w+)?`),
+    ...matching(layout.operatorDir, String.raw`cluster\.key|report\.json(\.new)?`),
     ...matching(layout.root, String.raw`cluster\.json(\.new)?`),
   ];
 }
 
 /** For a first start. Throws INVALID_ARGUMENT if the cluster would overwrite, and later delete, somebody's file. */
-export function refuseTakenPaths(layout: Layout, clusterName: string): void {
-  const [taken] = clusterPaths(layout, clusterName);
+export function refuseTakenPaths(layout: Layout): void {
+  const [taken] = commonPaths(layout);
   if (taken === undefined) return;
   const why = `a cluster needs the name ${taken}: move that away, or choose another --data-dir`;
   throw new RheaError("INVALID_ARGUMENT", `${layout.root} cannot be a data directory: ${why}`);
@@ -49,7 +56,8 @@ export function refuseTakenPaths(layout: Layout, clusterName: string): void {
 export function deleteOwnFiles(layout: Layout, clusterName: string): boolean {
   const { root, operatorDir } = layout;
   const paths = [
-    ...clusterPaths(layout, clusterName),
+    ...memberPaths(layout, clusterName),
+    ...commonPaths(layout),
     ...matching(root, String.raw`rheacluster\.yaml`).filter((file) =>
       readFileSync(file, "utf8").startsWith(SPEC_HEADER),
     ),

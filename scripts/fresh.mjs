@@ -1,7 +1,7 @@
 // Tells whether the committed generated code is what its generators make today. With `--write` (`npm run generate`) it
 // runs them instead.
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync, readFileSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "./setup.mjs";
@@ -43,17 +43,13 @@ const filesOf = (folder) =>
  * @returns {string[]} what differs, one line each
  */
 function differences({ script, output }) {
-  const fresh = mkdtempSync(join(tmpdir(), "rhea-fresh-"));
-  try {
-    if (!run(script, fresh)) return [`${script} failed`];
-    const committed = join(ROOT, output);
-    const names = new Set([...filesOf(fresh), ...filesOf(committed)]);
-    return [...names]
-      .filter((name) => readIfThere(join(fresh, name)) !== readIfThere(join(committed, name)))
-      .map((name) => `${output}/${name} is not what ${script} makes`);
-  } finally {
-    rmSync(fresh, { recursive: true, force: true });
-  }
+  using fresh = mkdtempDisposableSync(join(tmpdir(), "rhea-fresh-"));
+  if (!run(script, fresh.path)) return [`${script} failed`];
+  const committed = join(ROOT, output);
+  const names = new Set([...filesOf(fresh.path), ...filesOf(committed)]);
+  return [...names]
+    .filter((name) => readIfThere(join(fresh.path, name)) !== readIfThere(join(committed, name)))
+    .map((name) => `${output}/${name} is not what ${script} makes`);
 }
 
 /** @param {string} path */

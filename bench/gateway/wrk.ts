@@ -1,6 +1,6 @@
 /** Runs wrk with one thread and 256 connections. */
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -22,25 +22,21 @@ const textOf = ({ method, path, body = "" }: HttpRequest): string =>
 
 /** Throws if any request fails. */
 export async function runWrk(url: string, requests: readonly HttpRequest[], seconds: number): Promise<Summary> {
-  const folder = mkdtempSync(join(tmpdir(), "rhea-wrk-"));
-  try {
-    const file = join(folder, "requests");
-    writeFileSync(file, requests.map(textOf).join("\0"));
-    const { stdout } = await promisify(execFile)("wrk", [
-      "-t1",
-      "-c256",
-      `-d${seconds}`,
-      "--timeout=30",
-      "-s",
-      SCRIPT,
-      url,
-      "--",
-      file,
-    ]);
-    const summary = JSON.parse(stdout.slice(stdout.lastIndexOf("{"))) as Summary;
-    if (summary.errors > 0) throw new Error(`${summary.errors} requests failed:\n${stdout}`);
-    return summary;
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), "rhea-wrk-"));
+  const file = join(folder.path, "requests");
+  writeFileSync(file, requests.map(textOf).join("\0"));
+  const { stdout } = await promisify(execFile)("wrk", [
+    "-t1",
+    "-c256",
+    `-d${seconds}`,
+    "--timeout=30",
+    "-s",
+    SCRIPT,
+    url,
+    "--",
+    file,
+  ]);
+  const summary = JSON.parse(stdout.slice(stdout.lastIndexOf("{"))) as Summary;
+  if (summary.errors > 0) throw new Error(`${summary.errors} requests failed:\n${stdout}`);
+  return summary;
 }

@@ -146,7 +146,7 @@ export async function catchMutant(
 export function runTestWith(mutant: TestedMutant): Promise<string> {
   const [file, title] = mutant.test;
   // Mocha must import the test: what it requires does not pass the loader.
-  const node = ["--no-experimental-require-module", "--conditions=rhea-source", "--import", LOADER, "--import=tsx"];
+  const node = ["--no-require-module", "--conditions=rhea-source", "--import", LOADER, "--import=tsx"];
   const mocha = ["node_modules/mocha/bin/mocha.js", "--no-config", "--exit", "--timeout=20000", "--reporter=tap"];
   const env = { ...process.env, NODE_OPTIONS: "", RHEA_MUTANT: JSON.stringify(mutant) };
   return new Promise((resolve) => {

@@ -12,7 +12,7 @@ const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes:
 
 describe("the prefix of a namespace's name @slow", () => {
   it("is refused where it has a key, a lock or a sequence, and stays with a namespace that has had it", async () => {
-    const context = createSimContext(fc.sample(fc.noBias(fc.nat()), 1)[0]!);
+    const context = createSimContext((await fc.sample(fc.noBias(fc.nat()), { numRuns: 1 }))[0]!);
     const options = { storeCount: 1, settings: { replicas: 1 }, raft: RAFT, limitMs: 60_000 };
     const cluster = await startSmallCluster(context, options);
     const client = createClient({ pd: cluster.pd, timeoutMs: 50_000 }, processEnvironment(cluster, "c"));

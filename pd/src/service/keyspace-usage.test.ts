@@ -6,6 +6,7 @@ import { ScaleSimulation, spread } from "../testing/scale/simulation.js";
 import { MIB, type VirtualStore } from "../testing/virtual-cluster.js";
 import type { VirtualRegion } from "../testing/virtual-region.js";
 import { placeKeyspace } from "./regions-api.js";
+import { getStores } from "./stores-api.js";
 
 interface Usage {
   readonly indexMib: number;
@@ -165,5 +166,22 @@ describe("keyspaces with reported usage", function () {
       assert.ok(sim.indexMibOn(added) <= 0.8 * limitMib);
     });
     await fc.assert(converges, { numRuns: 8, endOnFailure: true });
+  });
+});
+
+describe("the keyspaces' loads in a store's statistics", () => {
+  it("are shown to an administrator, and to no user", async () => {
+    const sim = new Simulation(1, { isolationLevel: "" });
+    const store = await sim.addReportingStore();
+    await sim.bootstrap(store);
+    await sim.time.advance(5_000);
+    sim.use(sim.regionsOn(store), { indexMib: 1 });
+    await sim.reconnect();
+    const shownTo = (role: "admin" | "client") => {
+      const caller = { clusterId: 1, role, name: "ada" };
+      const { stores = [] } = getStores(sim.leading, { header, includeTombstones: false }, caller);
+      return stores.flatMap(({ stats }) => stats?.keyspaces ?? []).length;
+    };
+    assert.deepEqual([shownTo("admin"), shownTo("client")], [1, 0]);
   });
 });

@@ -263,7 +263,9 @@ class PdMember implements Pd {
       this.#handle(request, (pd) => scanRegions(pd, request, caller)),
     );
     server.unary(m.PlaceKeyspace, (request) => this.#handle(request, (pd) => placeKeyspace(pd, request)));
-    server.unary(m.GetStores, (request) => this.#handleAlways(request, (pd) => getStores(pd, request)));
+    server.unary(m.GetStores, (request, { caller }) =>
+      this.#handleAlways(request, (pd) => getStores(pd, request, caller)),
+    );
     server.unary(m.DrainStore, (request) => this.#handle(request, (pd) => drainStore(pd, request)));
     server.unary(m.CancelDrain, (request) => this.#handle(request, (pd) => cancelDrain(pd, request)));
     server.unary(m.RemoveStore, (request) => this.#handle(request, (pd) => removeStore(pd, request)));

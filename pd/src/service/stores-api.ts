@@ -5,7 +5,7 @@
  * decided inside the store manager's callback, which runs after the store's earlier changes, and is durable before the
  * response. Store records change in place, so the response shows the new state.
  */
-import { RheaError } from "@rhea/common";
+import { type Caller, RheaError } from "@rhea/common";
 import {
   StoreState,
   type EvictLeadersRequest,
@@ -80,7 +80,7 @@ function countPending(storeId: number, { cluster }: Coordinator): number {
 }
 
 /** Lists the stores by id; with lost metadata those that are connected, so that clients find them. */
-export function getStores(coordinator: Coordinator, request: GetStoresRequest): GetStoresResponseInit {
+export function getStores(coordinator: Coordinator, request: GetStoresRequest, caller?: Caller): GetStoresResponseInit {
   if (coordinator.loss.isLost) {
     coordinator.loss.requireOneCluster();
     const reporting = coordinator.loss.storeReports.stores();
@@ -90,7 +90,14 @@ export function getStores(coordinator: Coordinator, request: GetStoresRequest): 
   }
   const stores = coordinator.cluster.stores.all();
   const wanted = request.includeTombstones ? stores : stores.filter((store) => store.lifecycle !== "tombstone");
-  return { stores: wanted.map((store) => storeInfo(store, coordinator)) };
+  const infos = wanted.map((store) => storeInfo(store, coordinator));
+  return { stores: caller?.role === "client" ? infos.map(withoutTenants) : infos };
+}
+
+/** Leaves out the keyspaces' loads, and the messages, which can name a keyspace. */
+function withoutTenants({ stats, ...info }: StoreInfoInit): StoreInfoInit {
+  const faults = stats?.faults?.map((fault) => ({ ...fault, message: "" })) ?? [];
+  return { ...info, drainBlocked: "", stats: stats ? { ...stats, faults, disputes: [], keyspaces: [] } : null };
 }
 
 function requireStore(coordinator: Coordinator, storeId: number): StoreView {

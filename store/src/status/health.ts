@@ -10,8 +10,11 @@ export interface HealthCheck {
   readonly detail: string;
 }
 
-export function readiness(store: RunningStore): HealthCheck[] {
-  const faults = store.engine.faults();
+/** Without `namesTenants`, it leaves out the messages of faults, which can name a keyspace. */
+export function readiness(store: RunningStore, namesTenants = true): HealthCheck[] {
+  const faults = store.engine
+    .faults()
+    .map(({ regionId, error }) => (namesTenants ? error.message : `region ${regionId}: ${error.code}`));
   return [
     { name: "serving", isOk: !store.engine.isClosing, detail: store.engine.isClosing ? "stopping" : store.address },
     // A serving store has joined before. Losing PD stops scheduling, but not reads and writes.
@@ -23,7 +26,7 @@ export function readiness(store: RunningStore): HealthCheck[] {
     {
       name: "faults",
       isOk: true,
-      detail: faults.length === 0 ? "none" : faults.map(({ error }) => error.message).join("; "),
+      detail: faults.length === 0 ? "none" : faults.join("; "),
     },
   ];
 }

@@ -40,10 +40,10 @@ export function createPages(
   let measured: { readonly store: RunningStore; readonly metrics: ReturnType<typeof createStoreMetrics> } | undefined;
   return {
     "/livez": async () => ({ status: 200, body: "ok\n" }),
-    "/readyz": async (query) => {
+    "/readyz": async (query, namesTenants = false) => {
       const running = store();
       if (running === undefined) return { status: 503, body: `starting: ${phase()}\n` };
-      const checks = readiness(running);
+      const checks = readiness(running, namesTenants);
       const isReady = checks.every(({ isOk }) => isOk);
       const lines = checks.map(({ name, isOk, detail }) => `[${isOk ? "+" : "-"}] ${name}: ${detail}\n`).join("");
       const summary = isReady ? "ok\n" : "not ready\n";

@@ -33,7 +33,7 @@ export function connectNativeStore(target: PdTarget): DataStore {
 
 /** Its calls fail soon, because a cluster's reconcile waits for them. */
 export function connectPrefixes(target: PdTarget): PrefixStore {
-  const { client, close } = connectClient(target, { timeoutMs: TIMEOUT_MS / 2 });
+  const { client, close } = connectClient(target, { timeoutMs: TIMEOUT_MS });
   return { claim: (namespace, rule) => claimPrefix(client, namespace, rule), close };
 }
 

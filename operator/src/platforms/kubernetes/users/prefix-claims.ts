@@ -4,7 +4,7 @@ import type { ClaimRule } from "@rhea/resources/data";
 import type { Claim } from "./team-user.js";
 
 /** How long an answer is used without asking again. */
-const REUSE_MS = { own: 600_000, used: 15_000, unknown: 3_000 } as const;
+const REUSE_MS = { own: 600_000, used: 15_000, unknown: 5_000 } as const;
 /** Bounds the time that one reconcile spends here. */
 const NAMESPACES_PER_CALL = 100;
 
@@ -19,7 +19,9 @@ export class PrefixClaims {
   readonly #answers = new Map<string, { readonly claim: Claim; readonly rule: ClaimRule; readonly atMs: number }>();
 
   of(namespace: string): Claim {
-    return this.#answers.get(namespace)?.claim ?? { kind: "unknown", why: "the cluster does not serve yet" };
+    return (
+      this.#answers.get(namespace)?.claim ?? { kind: "unknown", why: "the cluster does not serve yet, or is paused" }
+    );
   }
 
   /** Asks for those of the namespaces whose answer is due. Never fails: an earlier answer outlasts an error. */

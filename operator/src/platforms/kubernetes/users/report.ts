@@ -5,7 +5,7 @@ import { claimRule, exactQuantity, pdUserOf } from "../../../api/index.js";
 import { gateOf } from "../../../backup/index.js";
 import { describeCertificate } from "../../../certificates/index.js";
 import { objectKey, type Secret } from "../../../kube/index.js";
-import { accessText, type PdView } from "../../../plan/index.js";
+import { accessText, modeNow, type PdView } from "../../../plan/index.js";
 import { secretTexts, teamGatewaySecretName, userSecretName } from "../../../specs/index.js";
 import type { PlatformDeps } from "../deps.js";
 import { retainableSecrets } from "../execute/retention.js";
@@ -36,6 +36,7 @@ export async function pollClaims(deps: PlatformDeps, objects: ClusterObjects, st
   const { teams, clock, connectPrefixes } = deps;
   const { spec } = objects.object;
   const isServing =
+    modeNow(objects.desired, clock.wallMs()) === "Reconcile" &&
     state.view?.value.isBootstrapped === true &&
     state.pdError === undefined &&
     ["open", "drill"].includes(gateOfCluster(objects, state)) &&

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { RevocationList } from "@rhea/proto";
+import { createRandom } from "@rhea/testkit";
 import type { RheaUserSpec } from "../../../api/index.js";
 import { describeCertificate } from "../../../certificates/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { CLUSTERS } from "../deps.js";
+import { admitUsers, type Admission, type AdmissionInput } from "./admit.js";
+import type { Claim } from "./team-user.js";
 import { TEAMS, startTeams, type TeamsFixture } from "./testing/teams-fixture.js";
 
 const APP = "billing/app";
@@ -186,9 +189,31 @@ describe("a RheaUser @slow", () => {
     assert.match(fixture.health("shop/app"), /^Reconciling ClusterNotReady: .*UNAVAILABLE/);
     assert.deepEqual(namesIn(fixture), ["app.billing", "second.billing"]);
     fixture.prefixes.isDown = false;
-    await fixture.round(3_000);
+    await fixture.round(5_000);
     await fixture.settle();
     assert.match(fixture.health("shop/app"), /^Ready/);
+  });
+
+  it("has its Secret on a standby, but not its prefix, which only a serving cluster can check", () => {
+    const metadata = { namespace: "billing", name: "app", uid: "1" };
+    const input = {
+      cluster: { teams: TEAMS },
+      objects: [{ metadata, spec: { clusterName: "demo" } }],
+      isTeam: () => true,
+      isListed: () => true,
+      view: { featureLevel: 13, config: {} },
+      wallMs: 0,
+      rng: createRandom(1),
+    } as unknown as AdmissionInput;
+    const admit = (previous: Admission["users"], isStandby: boolean, claim: Claim) =>
+      admitUsers({ ...input, previous, isStandby, claimOf: () => claim }).users;
+    const onStandby = admit([], true, { kind: "unknown", why: "" });
+    assert.deepEqual(
+      onStandby.map(({ grants }) => grants),
+      [[]],
+    );
+    assert.deepEqual(admit(onStandby, false, { kind: "used" }), onStandby);
+    assert.deepEqual(admit(onStandby, false, { kind: "own" }), [{ ...onStandby[0], ...write("billing/") }]);
   });
 
   it("is not displaced by an older object at the namespace's limit", async () => {

@@ -3,7 +3,8 @@
 // dependencies, and leaves the rest to the registry. Equal builds give equal bytes.
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { createRequire } from "node:module";
+import { dirname, join, relative, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { packageFiles } from "../images/packages.mjs";
 import { tar } from "../images/tar.mjs";
@@ -75,6 +76,15 @@ function bare({ name, version, license, type, engines, sideEffects, main, export
 }
 
 /**
+ * Where a workspace finds a package, by path from the root. The root's `node_modules` may have another version.
+ *
+ * @param {string} workspace
+ * @param {string} name
+ */
+const installedFolder = (workspace, name) =>
+  relative(ROOT, dirname(createRequire(join(ROOT, workspace, "package.json")).resolve(`${name}/package.json`)));
+
+/**
  * Follows the dependencies of a package.
  *
  * @param {Package} top
@@ -92,7 +102,7 @@ function gather({ folder: top }) {
         throw new Error(`${top} needs ${name} in two versions, ${dependencies[name]} and ${version}`);
       dependencies[name] = version;
       if (!name.startsWith("@rhea/") && name !== PRIVATE) continue;
-      const folder = name === PRIVATE ? `node_modules/${name}` : name.slice("@rhea/".length);
+      const folder = name === PRIVATE ? installedFolder(from, name) : name.slice("@rhea/".length);
       const files = name === PRIVATE ? packageFiles(ROOT, folder) : codeOf(folder);
       bundled.set(name, files.set("package.json", json(bare(manifestOf(folder)))));
       visit(folder);

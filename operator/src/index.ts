@@ -15,6 +15,7 @@ export { createCa, createSigningRequest, describeCertificate, issue, type KeyPai
 export { dataDocuments, readManifests, type DataDocument, type RheaDataStatus } from "./api/index.js";
 export {
   CLI_MANAGER,
+  claimPrefix,
   dataObjectsAt,
   dataOwners,
   declarationOf,
@@ -23,4 +24,4 @@ export {
   previewData,
   syncData,
 } from "@rhea/resources/data";
-export type { Change, DataPlan, DataStore, DesiredData, Refusal } from "@rhea/resources/data";
+export type { Change, ClaimRule, DataPlan, DataStore, DesiredData, Refusal } from "@rhea/resources/data";

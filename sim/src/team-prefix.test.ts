@@ -1,7 +1,7 @@
 /** Real stores in virtual time: which namespaces get the prefix of their name. */
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
-import { claimPrefix, type ClaimRule } from "@rhea/resources/data";
+import { claimPrefix, type ClaimRule } from "@rhea/operator";
 import * as fc from "fast-check";
 import { finishCall } from "./merges/merge-context.js";
 import { createSimContext } from "./world/context.js";

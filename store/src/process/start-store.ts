@@ -50,7 +50,7 @@ import { TimestampCache } from "../pd-client/timestamp-cache.js";
 import { watchUsedSize } from "../pd-client/used-size.js";
 import { UserCache } from "../pd-client/user-cache.js";
 import { readMarker } from "../recovery/marker.js";
-import { addTenantLoadsService } from "../status/tenant-loads.js";
+import { addTenantLoadsService } from "./tenant-loads.js";
 import { addRevocationService } from "../service/revocation-service.js";
 import { ISOLATED, openRecoveryPort } from "./recovery-port.js";
 import { RecoveryService } from "../recovery/recovery-service.js";

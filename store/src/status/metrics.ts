@@ -21,7 +21,7 @@ import { BUSY_REASONS } from "../peers/summaries.js";
 import type { RunningStore } from "../process/start-store.js";
 import type { Region } from "../region/region.js";
 import { leaderlessRegions } from "./health.js";
-import { tenantLoads } from "./tenant-loads.js";
+import { tenantLoads } from "../process/tenant-loads.js";
 
 /** `unknown`: the node has no such handler. `dropped`: too many invocations were waiting. */
 export type HandlerOutcome = "ok" | "failed" | "unknown" | "dropped";

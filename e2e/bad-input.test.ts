@@ -113,7 +113,7 @@ describe("rheactl without a cluster", () => {
   });
 
   it("ends with the code for unavailable where nobody answers", async () => {
-    const { code, err } = await run(PROGRAMS.rheactl, ["--pd", "127.0.0.1:1", "--timeout", "500", "get", "a"]);
+    const { code, err } = await run(PROGRAMS.rheactl, ["--pd", "127.0.0.1:1", "--timeout", "500ms", "get", "a"]);
     assert.equal(code, 4);
     assert.match(err, /^error [A-Z_]+: [^\n]*127\.0\.0\.1:1[^\n]*\n$/);
   });

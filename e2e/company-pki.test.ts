@@ -114,7 +114,9 @@ describe("a cluster under a company's intermediate CA", function () {
   });
 
   it("refuses them at the gateway", async () => {
-    await kv.admin.setClusterConfig({ users: { list: [{ name: "ada", grants: [{ prefix: "", access: "read" }] }] } });
+    await kv.admin.setClusterConfig({
+      users: { list: [{ name: "ada", grants: [{ allKeys: true, access: "read" }] }] },
+    });
     await kv.put("a", "1");
     await cluster.untilKnown("ada");
     const [ada, folder] = [await from(given, "client", "ada"), cluster.dataDir("users")];

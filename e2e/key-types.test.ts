@@ -40,7 +40,9 @@ for (const key of [
       cluster = new TlsCluster([], ["--etcd.address", "127.0.0.1:0"]);
       cluster.issue = (wanted) => companyLeaf(wanted, key);
       kv = await cluster.open();
-      await kv.admin.setClusterConfig({ users: { list: [{ name: "ada", grants: [{ prefix: "", access: "read" }] }] } });
+      await kv.admin.setClusterConfig({
+        users: { list: [{ name: "ada", grants: [{ allKeys: true, access: "read" }] }] },
+      });
       await kv.put("a", "1");
       await cluster.untilKnown("ada");
       ada = await cluster.certificate("client", "ada");

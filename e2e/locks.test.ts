@@ -27,7 +27,7 @@ describe("locks on real processes", function () {
 
   it("rheactl lock runs one command at a time, passes on signals and exit codes, and no command outlives its lock", async () => {
     const kv = await cluster.start();
-    const first = await hold("a", "--lease", "600000", "--context", "backup");
+    const first = await hold("a", "--lease", "600s", "--context", "backup");
     const loser = await lock("a", "--wait", "0", "--", "echo", "ran").ended;
     assert.deepEqual([loser.code, loser.out], [3, ""]);
     assert.match(loser.err, /LOCK_HELD: lock "a" is held by "backup"/);
@@ -36,17 +36,17 @@ describe("locks on real processes", function () {
     const { code, out, err } = await next.ended;
     assert.deepEqual([code, Number(out) > first.token, err], [7, true, ""]);
 
-    assert.equal((await lock("a", "--lease", "600000", "--", "/no/such/program").ended).code, 2);
+    assert.equal((await lock("a", "--lease", "600s", "--", "/no/such/program").ended).code, 2);
     const left = await lock("a", "--", "sh", "-c", "sleep 600 >/dev/null 2>&1 & echo $!").ended;
     await until("what it left in the background has ended", async () => !isAlive(Number(left.out)));
-    const killed = await hold("a", "--wait", "0", "--lease", "600000");
+    const killed = await hold("a", "--wait", "0", "--lease", "600s");
     // Passing a signal on shows that rheactl is through with starting the command.
     killed.holder.kill("SIGINT");
     await killed.holder.says(/interrupted/);
     killed.holder.kill("SIGKILL");
     await killed.childEnds();
 
-    const paused = await hold("b", "--lease", "6000");
+    const paused = await hold("b", "--lease", "6s");
     paused.holder.kill("SIGSTOP");
     await kv.lock("b", { leaseMs: 600_000 }).lock({ timeoutMs: 40_000 });
     const lost = await paused.holder.stop("SIGCONT");

@@ -67,7 +67,7 @@ describe("a placement driver that lost all of its data", function () {
     await healthy(1); // what PD makes up at the beginning changes the members, and ends a split that was planned before
     for (let i = 1; i < REGIONS; i++) {
       const key = keyOf((i * KEYS) / REGIONS);
-      const { code, err } = await rheactl("--timeout", "30000", "split", "--key", key);
+      const { code, err } = await rheactl("--timeout", "30s", "split", "--key", key);
       assert.equal(code, 0, err);
     }
     await healthy(REGIONS);
@@ -102,7 +102,7 @@ describe("a placement driver that lost all of its data", function () {
   const assertWorksAgain = async (): Promise<void> => {
     await healthy(REGIONS);
     await assertAllKeys();
-    const split = await rheactl("--timeout", "30000", "split", "--key", keyOf(77));
+    const split = await rheactl("--timeout", "30s", "split", "--key", keyOf(77));
     assert.equal(split.code, 0, split.err);
     const [region] = (await calls().regions()).routes;
     const target = region?.region?.peers.find(({ storeId }) => storeId !== region.leader?.storeId)?.storeId ?? 0;

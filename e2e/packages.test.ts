@@ -75,7 +75,7 @@ describe("npm run packages", function () {
     const rheactl = (...args: string[]) => node("rheactl", "node_modules/.bin/rheactl", ...args).said;
     assert.equal(rheactl("--version"), `${version}\n`);
     // These load their code when they are called.
-    assert.match(rheactl("--pd", "127.0.0.1:1", "--timeout", "100", "get", "a"), /^error DEADLINE_EXCEEDED: /);
+    assert.match(rheactl("--pd", "127.0.0.1:1", "--timeout", "100ms", "get", "a"), /^error DEADLINE_EXCEEDED: /);
     assert.match(rheactl("offline", "log", "verify", "nowhere"), /^error (?!INTERNAL)\w+: .*nowhere/);
     assert.match(rheactl("offline", "procedures", "../embedded/move.mjs"), /^move +1 /m);
     await checkS3Client(at("rheactl/node_modules/.bin/rheactl"));

@@ -16,7 +16,7 @@ describe("procedures in real processes", function () {
   it("are loaded as the cluster file says, and called by rheactl", async () => {
     const kv = await cluster.start();
     await kv.put("ada", "100");
-    const flags = ["--pd", cluster.pd, "--timeout", "60000"];
+    const flags = ["--pd", cluster.pd, "--timeout", "60s"];
     const move = (args: string) =>
       run(PROGRAMS.rheactl, ["execute", "move@1", "ada", "bob", "--args", args, ...flags], { timeoutMs: 90_000 });
     const [done, failed] = [await move("30"), await move("71")];

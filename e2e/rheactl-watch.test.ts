@@ -25,7 +25,7 @@ describe("rheactl watch", function () {
 
   it("prints changes, goes on where it has ended, and follows its reader", async () => {
     const kv = await cluster.start();
-    const command = ["--pd", cluster.pd, "--timeout", "60000", "watch"];
+    const command = ["--pd", cluster.pd, "--timeout", "60s", "watch"];
     await namesTheOldestPosition(kv, command);
     await printsAndResumes(kv, command);
     await endsWithItsPipe(kv, command);
@@ -53,7 +53,8 @@ async function printsAndResumes(kv: RheaClient, command: readonly string[]): Pro
   await kv.put("a/2", Buffer.from([0xff]));
   await kv.put("a/3", "1");
   await kv.put("a/2", "2");
-  const second = await watch(command, "--from", positionIn(err), "--previous", "--limit", "3", "-o", "json");
+  const resume = ["--from", positionIn(err), "--previous", "-o", "json"];
+  const second = await watch(command, ...resume, "--limit", "3", "--no-atomic");
   const records = recordsIn(second.out);
   assert.deepEqual(
     records.map(({ revision, position, ...rest }) => [typeof revision, typeof position, rest]),
@@ -66,6 +67,13 @@ async function printsAndResumes(kv: RheaClient, command: readonly string[]): Pro
   assert.deepEqual([second.code, positionIn(second.err)], [0, records[2]?.["position"]]);
   const third = await watch(command, "a/2", "--from", String(records[0]?.["position"]), "--limit", "1", "--base64");
   assert.equal(third.out, "put\tYS8y\tMg==\n");
+
+  // By default a backlog is one batch, which is printed whole.
+  const batch = await watch(command, ...resume, "--limit", "1");
+  assert.deepEqual(
+    recordsIn(batch.out).map(({ position }) => position === positionIn(batch.err)),
+    [false, false, true],
+  );
 }
 
 /** Comes first: the region must not have kept previous values yet. */

@@ -43,19 +43,19 @@ describe("the tools of rheactl", function () {
   it("measure, show and check a cluster, catch stale reads, and leave only the keys of others", async () => {
     const kv = await cluster.start();
     await kv.put("team/theirs", "1");
-    const flags = ["--pd", cluster.pd, "--timeout", "60000", "-o", "json"];
+    const flags = ["--pd", cluster.pd, "--timeout", "60s", "-o", "json"];
     const own = [...flags, "--prefix", "team/"];
 
     // A starved cluster falls behind any fixed rate, and the client then sheds calls beyond 256 outstanding ones. So
     // the run at a fixed rate makes fewer calls than that, and the endless run is a closed loop.
-    const pace = "--rate 200 --keys 100 --mix put=8,get,scan --duration 1".split(" ");
+    const pace = "--rate 200 --keys 100 --mix put=8,get,scan --duration 1s".split(" ");
     const paced = await run(PROGRAMS.rheactl, ["bench", ...own, ...pace], { timeoutMs: 60_000 });
     assert.equal(paced.code, 0, paced.out + paced.err);
     assert.equal((JSON.parse(paced.out) as Bench).total.succeeded, 200);
 
-    const load = "--concurrency 2 --keys 100 --mix put=8,get,scan --duration 600".split(" ");
+    const load = "--concurrency 2 --keys 100 --mix put=8,get,scan --duration 600s".split(" ");
     const bench = launch(PROGRAMS.rheactl, ["bench", ...own, ...load, "--progress"]);
-    const checked = await run(PROGRAMS.rheactl, ["check", ...own, "--duration", "2"], { timeoutMs: 60_000 });
+    const checked = await run(PROGRAMS.rheactl, ["check", ...own, "--duration", "2s"], { timeoutMs: 60_000 });
     assert.equal(checked.code, 0, checked.out + checked.err);
     await bench.says(/[1-9]\d* calls/, 60_000);
     const isWritten = async () => (await kv.admin.regions({ withHealth: true })).health[0]?.traffic?.keysWritten;

@@ -61,7 +61,7 @@ describe("clusters that share a PD", function () {
   };
   const rheactl = async (clusterId: number, ...args: string[]) => {
     const tls = tlsFlags(await certificate(clusterId, "admin", "root"), "--");
-    const running = launch(PROGRAMS.rheactl, ["--pd", pdAddress, "--timeout", "30000", ...tls, ...args]);
+    const running = launch(PROGRAMS.rheactl, ["--pd", pdAddress, "--timeout", "30s", ...tls, ...args]);
     assert.equal((await running.ended).code, 0, running.said());
     return running.said();
   };

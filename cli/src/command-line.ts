@@ -3,7 +3,7 @@ import { Command, CommanderError, Option } from "commander";
 import { ERROR_CODES, RheaError, VERSION } from "@rhea/common";
 import { COMPLETE, renderCandidates } from "./completion/candidates.js";
 import type { CliEnvironment } from "./environment.js";
-import { checkRepeatedFlags, expandPaths } from "./flag-rules.js";
+import { checkFlags, expandPaths } from "./flag-rules.js";
 import { warn } from "./diagnostics.js";
 import { OUTPUT_FORMATS, renderRecord, type OutputFormat } from "./output.js";
 
@@ -21,17 +21,17 @@ export function createProgram(name: string, description: string): Command {
   return new Command(name).description(description).version(VERSION).helpCommand(false);
 }
 
-export function outputOption(): Option {
-  return new Option("-o, --output <format>", "output format").choices(OUTPUT_FORMATS).default("table");
+export function outputOption(format: OutputFormat = "table"): Option {
+  return new Option("-o, --output <format>", "output format").choices(OUTPUT_FORMATS).default(format);
 }
 
-function withChildren(command: Command): Command[] {
+export function withChildren(command: Command): Command[] {
   return [command, ...command.commands.flatMap(withChildren)];
 }
 
 /** Finds the requested output format without parsing the whole command line, so that parse errors use it too. */
-function formatIn(args: readonly string[]): OutputFormat {
-  let format: OutputFormat = "table";
+function formatIn(args: readonly string[], { defaults }: Pick<CliEnvironment, "defaults">): OutputFormat {
+  let format = defaults?.output ?? "table";
   for (const [at, word] of args.entries()) {
     if (word === "--") break;
     const value = word === "-o" || word === "--output" ? args[at + 1] : /^(?:-o|--output=)(.+)/.exec(word)?.[1];
@@ -45,16 +45,16 @@ function formatIn(args: readonly string[]): OutputFormat {
  * code. The operator parses the form `error CODE: message` in the output of a failed backup or restore job.
  */
 export function fail(
-  { stderr }: Pick<CliEnvironment, "stderr">,
+  cli: Pick<CliEnvironment, "stderr" | "defaults">,
   error: RheaError,
   args: readonly string[] = [],
 ): number {
   const { code, retryable, details } = error;
   const message = error.message.replace(/\s*\n\s*/g, "; ");
   const exitCode = ERROR_CODES[code].exit;
-  const format = formatIn(args);
+  const format = formatIn(args, cli);
   const record = { error: { code, message, exitCode, retryable, maybeApplied: details.maybeApplied } };
-  stderr.write(`${format === "table" ? `error ${code}: ${message}` : renderRecord(format, record)}\n`);
+  cli.stderr.write(`${format === "table" ? `error ${code}: ${message}` : renderRecord(format, record)}\n`);
   return exitCode;
 }
 
@@ -74,7 +74,7 @@ export async function runProgram(program: Command, args: readonly string[], cli:
   }
   let help = "";
   for (const command of withChildren(program)) {
-    checkRepeatedFlags(command, (message) => warn({ cli, output: formatIn(args) }, message));
+    checkFlags(command, args, (message) => warn({ cli, output: formatIn(args, cli) }, message));
     command.hook("preAction", () => expandPaths(command, cli.cwd));
     command.exitOverride().configureOutput({
       writeOut: (text) => cli.stdout.write(text),
@@ -90,7 +90,7 @@ export async function runProgram(program: Command, args: readonly string[], cli:
     if (!(thrown instanceof CommanderError)) return fail(cli, RheaError.from(thrown), args);
     if (thrown.exitCode === 0) return 0;
     const isGroup = thrown.code === "commander.help";
-    if (isGroup && formatIn(args) === "table") {
+    if (isGroup && formatIn(args, cli) === "table") {
       cli.stderr.write(help);
       return ERROR_CODES.INVALID_ARGUMENT.exit;
     }

@@ -4,6 +4,7 @@ import type { Admin, RheaClient } from "@rhea/client";
 import type { TlsFiles } from "@rhea/common";
 import type { DashboardOptions } from "@rhea/dashboard";
 import type * as OfflineCommands from "./offline/index.js";
+import type { OutputFormat } from "./output.js";
 
 /** How to reach the cluster. */
 export interface Target {
@@ -55,6 +56,8 @@ export interface CliEnvironment {
   onInterrupt?(listener: () => void): () => void;
   /** The cluster that `kubectl rhea` has chosen; absent: flags, variables and files choose it. */
   readonly target?: Target | undefined;
+  /** What `kubectl rhea` has in place of the defaults of `--timeout` and `--output`. */
+  readonly defaults?: { readonly timeout: string; readonly output: OutputFormat };
   /** Waits until the operator of that cluster has nothing left to repair, and returns its state in words. */
   untilReady?(timeoutMs: number): Promise<string>;
   /** Whether the volume claim of that cluster's store is gone. */

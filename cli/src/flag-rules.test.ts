@@ -11,7 +11,11 @@ describe("the flags of rheactl", () => {
   for (const [line, code, message] of [
     ["del --prefix a --prefix b", 2, /--prefix is given more than once/],
     ["scan --prefix a --prefix a", 0, /^$/],
-    ["scan --limit 1 --limit 2", 0, /only the last value is used/],
+    ["cluster --set replicas=3 --set replicas=5", 2, /--set replicas is given more than once/],
+    ["put a 1 --keep-ttl --no-keep-ttl", 2, /--keep-ttl and --no-keep-ttl are mutually exclusive/],
+    ["del --start a --end --all", 2, /--end has no value before --all/],
+    ["scan --prefix=--reverse", 0, /^$/],
+    ["user add a --all-keys --read= --write=", 2, /exactly one/],
     ["seq a --reset --latest", 2, /cannot be used with/],
     ["seq a --latest --step 2", 2, /cannot be used with/],
     ["regions --prefix a --end b", 2, /mutually exclusive/],

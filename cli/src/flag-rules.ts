@@ -1,36 +1,96 @@
-/** Rules for the flags of every command: none is dropped silently, and paths may start with `~`. */
-import type { Command } from "commander";
-import { RheaError } from "@rhea/common";
-
 /**
- * Flags that select what a command works on. Two different values are refused, because the user probably wants both.
+ * Rules for the flags and arguments of every command: none is dropped silently, none is empty unless it is listed here,
+ * and paths may start with `~`.
  */
-const SELECTORS = new Set(["prefix", "start", "end", "file", "region", "peer", "group"]);
-/** `kubectl rhea` puts these before the user's own flags, which override them. */
-const OVERRIDABLE = new Set(["output", "timeout"]);
+import type { Command, Option } from "commander";
+import { RheaError } from "@rhea/common";
+import { durationMs } from "./commands/duration.js";
+
+const RANGE = ["--prefix", "--start", "--end"];
+/**
+ * By command, the flags and arguments that may be empty. Any other empty one is refused, because it usually comes from
+ * an unset variable. List one only if an empty value cannot make the command change or grant more.
+ */
+const MAY_BE_EMPTY: Readonly<Record<string, readonly string[]>> = {
+  // Reads.
+  scan: RANGE,
+  export: RANGE,
+  locks: RANGE,
+  regions: RANGE,
+  "backup scan": RANGE,
+  watch: [...RANGE, "key|args"],
+  ls: ["prefix"],
+  du: ["prefix"],
+  // Data.
+  put: ["value"],
+  append: ["value"],
+  txn: ["operations"],
+  execute: ["--args"],
+  lock: ["command", "--context"],
+  // They add a prefix of their own.
+  bench: ["--prefix"],
+  check: ["--prefix"],
+  // These refuse it themselves, and say how to name all keys.
+  del: RANGE,
+  restore: ["--prefix", "--to-prefix"],
+  "user add": ["--read", "--write"],
+  "user set": ["--read", "--write"],
+};
+/**
+ * They choose no data and no change, and an alias or wrapper sets them ahead of the user's own. The last one counts.
+ */
+const OVERRIDABLE = new Set(["--output", "--timeout"]);
+/** What `kubectl rhea` passes on to `rheactl`, which checks it. */
+const FORWARDED = "arguments";
 /** A flag or argument is a path if its placeholder has one of these names. */
 const PATH_PLACEHOLDERS = ["path", "file", "dir"];
 
+const invalid = (message: string): RheaError => new RheaError("INVALID_ARGUMENT", message);
+
+/** Without the program's own name, such as `user add`. */
+export const pathOf = (command: Command): string =>
+  command.parent === null ? "" : `${pathOf(command.parent)} ${command.name()}`.trim();
+
+function refuseEmpty(command: Command, name: string, value: unknown): void {
+  if (![value].flat().includes("") || name === FORWARDED || MAY_BE_EMPTY[pathOf(command)]?.includes(name)) return;
+  throw invalid(`${name.startsWith("-") ? name : `the argument ${name}`} is empty: give it a value, or leave it out`);
+}
+
+/** After `--flag $UNSET`, the parser takes the next flag for the value, which would drop a `--dry-run`, for example. */
+function refuseFlagAsValue({ options }: Command, flag: string, value: string, args: readonly string[]): void {
+  if (options.some(({ long }) => long === value.replace(/=.*/s, "")) && !args.includes(`${flag}=${value}`))
+    throw invalid(`${flag} has no value before ${value}: give one, or write ${flag}=${value}`);
+}
+
+/** The other flags with this placeholder take a point in time. */
+export const takesDuration = (option: Option): boolean =>
+  option.flags.endsWith("<time>") && !["at", "since"].includes(option.name());
+
 /**
- * Refuses a selector with two different values, and warns about any other flag whose earlier value is overridden. Call
- * it before parsing.
+ * Makes the command refuse an empty flag or argument, a duration without a unit, a flag with two different values, and
+ * a flag with its negation. Call it before parsing `args`.
  */
-export function checkRepeatedFlags(command: Command, warn: (message: string) => void): void {
+export function checkFlags(command: Command, args: readonly string[], warn: (message: string) => void): void {
+  const given = new Map<string, { readonly option: Option; readonly value: string | undefined }>();
   for (const option of command.options) {
-    const name = option.name();
-    if (!option.required || OVERRIDABLE.has(name)) continue;
-    let earlier: string | undefined;
-    command.on(`option:${name}`, (value: string) => {
-      const isRepeatable = Array.isArray(command.getOptionValue(option.attributeName()));
-      if (earlier !== undefined && earlier !== value && !isRepeatable) {
-        const problem = `--${name} is given more than once`;
-        if (SELECTORS.has(name))
-          throw new RheaError("INVALID_ARGUMENT", `${problem}: run the command once for each value`);
-        warn(`${problem}: only the last value is used`);
-      }
-      earlier = value;
+    const [flag, key] = [`--${option.name()}`, option.attributeName()];
+    command.on(`option:${option.name()}`, (value: string | undefined) => {
+      refuseEmpty(command, flag, value);
+      if (option.required) refuseFlagAsValue(command, flag, value ?? "", args);
+      if (takesDuration(option) && /^[\d.]+$/.test(value ?? "")) durationMs(value ?? "", flag, { minMs: 0 });
+      const earlier = given.get(key) ?? { option, value };
+      if (earlier.option !== option) throw invalid(`--${earlier.option.name()} and ${flag} are mutually exclusive`);
+      given.set(key, { option, value });
+      if (earlier.value === value || Array.isArray(command.getOptionValue(key))) return;
+      const problem = `${flag} is given more than once`;
+      if (!OVERRIDABLE.has(flag)) throw invalid(`${problem}: give it once, or run the command for each value`);
+      warn(`${problem}: the last value overrides ${earlier.value ?? ""}`);
     });
   }
+  command.hook("preAction", () => {
+    for (const [at, argument] of command.registeredArguments.entries())
+      refuseEmpty(command, argument.name(), command.processedArgs[at]);
+  });
 }
 
 /** Expands `~` in a parsed command's path flags and arguments. Shells do not do so in `--flag=~/path` or in quotes. */

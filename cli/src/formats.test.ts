@@ -48,7 +48,7 @@ describe("output for programs", () => {
   it("prints an error as a record on standard error, however the format is given", async () => {
     const connect = async () => new MapStore().client();
     const error = { code: "NOT_FOUND", message: 'key "nope" does not exist', exitCode: 1, retryable: false };
-    for (const line of ["get nope -o json", "-ojson get nope", "get --output=json nope", "-o yaml get nope -o json"]) {
+    for (const line of ["get nope -o json", "-ojson get nope", "get --output=json nope", "-o json get nope -o json"]) {
       const { code, out, err } = await rheactl(line, { connect });
       assert.deepEqual([code, out, jsonLines(err)], [1, "", [{ error }]], line);
     }

@@ -16,9 +16,10 @@ function withSettings(command: Command, isNew = true): Command {
     .option("--max-txn-ops <n>", `operations in each list of a transaction, 1 to 4096${byDefault("128")}`)
     .option("--token-ttl <time>", `how long a login's token is valid, 0: until it is idle for 5m${byDefault("0")}`)
     .option("--client-ca <file>", "with TLS: its clients' CAs; one not named after the keyspace is a shared CA")
+    .option("--client-names <names>", "common names admitted from shared CAs, with commas, or *")
     .option(
-      "--client-names <names>",
-      "common names admitted from shared CAs, with commas, or *; if empty, auth must be on",
+      "--no-client-names",
+      `admit any name but root from shared CAs, while auth is on${isNew ? "; the default" : ""}`,
     )
     .option(
       "--password-login <on|off>",

@@ -58,7 +58,7 @@ async function runCommand(
   command: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
   const { pd, stores, clusterFile, dataDir, caFile, certFile, keyFile, output } = options;
-  const timeoutMs = durationMs(options.timeout, "--timeout", { bare: "ms" });
+  const timeoutMs = durationMs(options.timeout, "--timeout");
   const clusterId = optionalNumber(options.clusterId, "--cluster-id");
   const target = async (): Promise<Target> => {
     const search = { ...cli, pd, stores, clusterFile, dataDir, clusterId, tls: { caFile, certFile, keyFile } };
@@ -107,8 +107,8 @@ export function buildProgram(cli: CliEnvironment): Command {
     .option("--ca-file <path>", "CA bundle to verify the servers with; default: RHEA_CA_FILE")
     .option("--cert-file <path>", "your certificate; default: RHEA_CERT_FILE")
     .option("--key-file <path>", "your private key; default: RHEA_KEY_FILE")
-    .option("--timeout <time>", "timeout of the command's calls", "10s")
-    .addOption(outputOption())
+    .option("--timeout <time>", "timeout of the command's calls", cli.defaults?.timeout ?? "10s")
+    .addOption(outputOption(cli.defaults?.output))
     .option("--progress", "report the progress of long work on standard error; default: on a terminal")
     .option("--no-progress", "never report progress")
     .addHelpText("after", exitCodes());
@@ -278,14 +278,18 @@ function addWatchCommand(program: Command, run: Runner): void {
     .option("--end <key>", "up to here (exclusive)")
     .option("--from <position>", "go on where an earlier watch ended; alone, with the keys of that watch")
     .option("--previous", "also print the value that a change replaces")
-    .option("--atomic", "print the changes of each transaction together, also across regions")
+    .option(
+      "--atomic",
+      "print batches of whole transactions, which each lead to a state that the keys had; the default",
+    )
+    .option("--no-atomic", "print each region's changes at once, even before earlier ones of another region")
     .addOption(
       new Option(
         "--exec <program>",
         "run this at the start and after changes, with the range as JSON on its input and no shell; its arguments follow --",
       ).conflicts(["from", "previous"]),
     )
-    .option("--limit <n>", "end after this many changes; with --exec, runs")
+    .option("--limit <n>", "end with the batch that has this many changes in all; with --exec, after this many runs")
     .option("--base64", "print keys and values in base64")
     .action(run(watch));
 }

@@ -10,7 +10,7 @@ function withSettings(command: Command): Command {
   return command
     .option("--write <prefix>", "it may read and write the keys with this prefix; repeatable", collect)
     .option("--read <prefix>", "it may read the keys with this prefix; repeatable", collect)
-    .option("--all-keys", "allow an empty prefix, which grants all keys")
+    .option("--all-keys", "allow one empty prefix, which grants all keys")
     .option("--quota <size>", "how much the keys that it may write can take, such as 1Gi; 0: no limit")
     .option("--weight <n>", "its share of a busy store, relative to other tenants, 1 to 100");
 }

@@ -78,7 +78,8 @@ export type {
   StoreSpace,
 } from "./admin/admin.js";
 export type { Usage, UsageCalls, UsageEntry, UsageOptions } from "./calls/usage.js";
-export type { UserAdmin } from "./admin/users.js";
+export { withAllKeys } from "./admin/users.js";
+export type { ClusterConfigChange, GrantSettings, UserAdmin, UserSettings } from "./admin/users.js";
 export type { RestoreAdmin } from "./admin/restore.js";
 export type { GuestAdmin, GuestCluster, GuestRequest } from "./admin/guests.js";
 export type { KeyspaceAdmin, KeyspaceChange, KeyspaceRef, NewKeyspace } from "./admin/keyspaces.js";

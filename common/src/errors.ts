@@ -61,6 +61,12 @@ export const ERROR_CODES = {
     retryable: false,
     when: "the user stores more than its quota; reads, deletes, renewals and releases of locks still work",
   },
+  SEQUENCE_EXHAUSTED: {
+    grpc: 11,
+    exit: 1,
+    retryable: false,
+    when: "a sequence has fewer numbers left than were asked for; it ends at 2^53 - 1",
+  },
   SESSION_EXPIRED: {
     grpc: 9,
     exit: 1,

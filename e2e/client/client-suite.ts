@@ -77,8 +77,8 @@ export function describeClient(name: string, open: (boundaries: readonly string[
     test("appends with a comma, and deletes on conditions", async ({ kv, other }) => {
       await kv.merge("a", "aa");
       await other.merge("a", "bb");
-      assert.equal(await kv.compareAndPutAll([{ key: "a", expect: "aa", update: undefined }]), false);
-      assert.equal(await kv.compareAndPutAll([{ key: "a", expect: "aa,bb", update: undefined }]), true);
+      assert.equal(await kv.compareAndPutAll([{ key: "a", expect: "aa", delete: true }]), false);
+      assert.equal(await kv.compareAndPutAll([{ key: "a", expect: "aa,bb", delete: true }]), true);
       assert.equal(await other.get("a"), undefined);
     });
 
@@ -167,7 +167,7 @@ export function describeClient(name: string, open: (boundaries: readonly string[
       assert.equal(await kv.compareAndPut("a", "1", "x"), false);
       assert.equal(await kv.compareAndPut("a", "3", "4"), true);
       assert.equal(await kv.compareAndPut("new", undefined, "1"), true);
-      assert.equal(await kv.compareAndPut("a", "4", undefined), true);
+      assert.equal(await kv.compareAndPutAll([{ key: "a", expect: "4", delete: true }]), true);
       assert.equal(await kv.get("a"), undefined);
     });
 
@@ -217,7 +217,7 @@ export function describeClient(name: string, open: (boundaries: readonly string[
       assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["1", "1", undefined]);
       assert.equal(await kv.compareAndPutAll(across, { perRegion: true }), true);
       assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["3", "3", "3"]);
-      assert.equal(await kv.compareAndPutAll([...pair("3", "4"), { key: "x", expect: "3", update: undefined }]), true);
+      assert.equal(await kv.compareAndPutAll([...pair("3", "4"), { key: "x", expect: "3", delete: true }]), true);
       assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["4", "4", undefined]);
     });
 

@@ -41,8 +41,7 @@ export function withPadding(client: RheaClient, bytes: number): MixClient {
     merge: (key, value, options) => client.merge(key, pad(value), options),
     getAndPut: (key, value, options) => client.getAndPut(key, pad(value), options).then(stripIfAny),
     putIfAbsent: (key, value, options) => client.putIfAbsent(key, pad(value), options).then(stripIfAny),
-    compareAndPut: (key, expect, update, options) =>
-      client.compareAndPut(key, padIfAny(expect), padIfAny(update), options),
+    compareAndPut: (key, expect, update, options) => client.compareAndPut(key, padIfAny(expect), pad(update), options),
     putAll: (entries, options) =>
       client.putAll(
         entries.map(({ key, value }) => ({ key, value: pad(value) })),
@@ -50,7 +49,11 @@ export function withPadding(client: RheaClient, bytes: number): MixClient {
       ),
     compareAndPutAll: (entries, options) =>
       client.compareAndPutAll(
-        entries.map(({ key, expect, update }) => ({ key, expect: padIfAny(expect), update: padIfAny(update) })),
+        entries.map((entry) => ({
+          ...entry,
+          expect: padIfAny(entry.expect),
+          ...("update" in entry && { update: pad(entry.update) }),
+        })),
         options,
       ),
     execute: () => Promise.reject(new Error("the values that a procedure writes cannot be padded")),

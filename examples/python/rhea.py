@@ -199,7 +199,7 @@ class Client:
         return _value(self._write(kv.CMD_GET_AND_PUT, key, value=value))
 
     def compare_and_put(self, key, expect, update):
-        """Whether it wrote. `expect` None: only if the key is absent. `update` None: delete."""
+        """Whether it wrote. `expect` None: only if the key is absent."""
         return self._write(kv.CMD_COMPARE_AND_PUT, key, expect=expect, value=update).applied
 
     def merge(self, key, value):

@@ -1015,6 +1015,8 @@ export interface Command {
   idempotency: Idempotency | null;
   clearTtl: boolean;
   seqs: number[];
+  openStart: boolean;
+  openEnd: boolean;
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -1043,6 +1045,8 @@ export interface CommandInit {
   readonly idempotency?: IdempotencyInit | null | undefined;
   readonly clearTtl?: boolean | undefined;
   readonly seqs?: readonly number[] | undefined;
+  readonly openStart?: boolean | undefined;
+  readonly openEnd?: boolean | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
 export interface Idempotency {
@@ -2292,11 +2296,15 @@ export interface SetClusterConfigRequest {
   header: PdHeader | null;
   config: ClusterConfig | null;
   restoreEpoch: number;
+  allKeys: Record<string, string>;
+  noUsers: boolean;
 }
 export interface SetClusterConfigRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
   readonly config?: ClusterConfigInit | null | undefined;
   readonly restoreEpoch?: number | undefined;
+  readonly allKeys?: Record<string, string> | undefined;
+  readonly noUsers?: boolean | undefined;
 }
 export declare const SetClusterConfigRequest: MessageCodec<SetClusterConfigRequest, SetClusterConfigRequestInit>;
 export interface SetClusterConfigResponse {
@@ -2310,11 +2318,13 @@ export interface ChangeUserRequest {
   header: PdHeader | null;
   put: User | null;
   remove: string;
+  allKeys: Record<string, string>;
 }
 export interface ChangeUserRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
   readonly put?: UserInit | null | undefined;
   readonly remove?: string | undefined;
+  readonly allKeys?: Record<string, string> | undefined;
 }
 export declare const ChangeUserRequest: MessageCodec<ChangeUserRequest, ChangeUserRequestInit>;
 export interface ChangeUserResponse {}

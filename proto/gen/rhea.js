@@ -1750,6 +1750,8 @@ function readCommand(r) {
   let $idempotency = null;
   let $clearTtl = false;
   let $seqs = [];
+  let $openStart = false;
+  let $openEnd = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1780,12 +1782,14 @@ function readCommand(r) {
       case 328: $clearTtl = r.bool(); break;
       case 336: $seqs.push(r.uint64()); break;
       case 338: { const end = r.enter(); while (r.pos < r.len) $seqs.push(r.uint64()); r.leave(end); break; }
+      case 344: $openStart = r.bool(); break;
+      case 352: $openEnd = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl, seqs: $seqs };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl, seqs: $seqs, openStart: $openStart, openEnd: $openEnd };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl, seqs: $seqs }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision, handler: $handler, idempotency: $idempotency, clearTtl: $clearTtl, seqs: $seqs, openStart: $openStart, openEnd: $openEnd }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1812,6 +1816,8 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($idempotency != null) writeIdempotency($idempotency, w.uint32(322).fork()).ldelim();
   if ($clearTtl != null && $clearTtl !== false) w.uint32(328).bool($clearTtl);
   if ($seqs != null && $seqs.length > 0) { w.uint32(338).fork(); for (const v of $seqs) w.uint64(v); w.ldelim(); }
+  if ($openStart != null && $openStart !== false) w.uint32(344).bool($openStart);
+  if ($openEnd != null && $openEnd !== false) w.uint32(352).bool($openEnd);
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
@@ -4169,21 +4175,27 @@ function readSetClusterConfigRequest(r) {
   let $header = null;
   let $config = null;
   let $restoreEpoch = 0;
+  let $allKeys = {};
+  let $noUsers = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
       case 18: { const end = r.enter(); $config = readClusterConfig(r); r.leave(end); break; }
       case 24: $restoreEpoch = r.uint64(); break;
+      case 34: r.pairInto($allKeys); break;
+      case 40: $noUsers = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, config: $config, restoreEpoch: $restoreEpoch };
+  return { header: $header, config: $config, restoreEpoch: $restoreEpoch, allKeys: $allKeys, noUsers: $noUsers };
 }
-function writeSetClusterConfigRequest({ header: $header, config: $config, restoreEpoch: $restoreEpoch }, w = new Writer()) {
+function writeSetClusterConfigRequest({ header: $header, config: $config, restoreEpoch: $restoreEpoch, allKeys: $allKeys, noUsers: $noUsers }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($config != null) writeClusterConfig($config, w.uint32(18).fork()).ldelim();
   if ($restoreEpoch != null && $restoreEpoch !== 0) w.uint32(24).uint64($restoreEpoch);
+  if ($allKeys != null) for (const [k, v] of Object.entries($allKeys)) w.uint32(34).fork().uint32(10).string(k).uint32(18).string(v).ldelim();
+  if ($noUsers != null && $noUsers !== false) w.uint32(40).bool($noUsers);
   return w;
 }
 export const SetClusterConfigRequest = { encode: writeSetClusterConfigRequest, decode: (bytes) => readSetClusterConfigRequest(readerOf(bytes)) };
@@ -4209,21 +4221,24 @@ function readChangeUserRequest(r) {
   let $header = null;
   let $put = null;
   let $remove = "";
+  let $allKeys = {};
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
       case 18: { const end = r.enter(); $put = readUser(r); r.leave(end); break; }
       case 26: $remove = r.stringVerify(); break;
+      case 34: r.pairInto($allKeys); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, put: $put, remove: $remove };
+  return { header: $header, put: $put, remove: $remove, allKeys: $allKeys };
 }
-function writeChangeUserRequest({ header: $header, put: $put, remove: $remove }, w = new Writer()) {
+function writeChangeUserRequest({ header: $header, put: $put, remove: $remove, allKeys: $allKeys }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($put != null) writeUser($put, w.uint32(18).fork()).ldelim();
   if ($remove != null && $remove !== "") w.uint32(26).string($remove);
+  if ($allKeys != null) for (const [k, v] of Object.entries($allKeys)) w.uint32(34).fork().uint32(10).string(k).uint32(18).string(v).ldelim();
   return w;
 }
 export const ChangeUserRequest = { encode: writeChangeUserRequest, decode: (bytes) => readChangeUserRequest(readerOf(bytes)) };

@@ -34,6 +34,10 @@ export const QUOTAS_LEVEL = 13;
 export const SAVED_INDEX_LEVEL = 13;
 /** A loading keyspace records the ID of its load. */
 export const LOAD_ID_LEVEL = 13;
+/** A leader refuses a command that would delete more because a field is unset. */
+export const EXPLICIT_DELETIONS_LEVEL = 14;
+/** A sequence that lacks the requested numbers fails, and gives none. */
+export const EXHAUSTED_SEQUENCES_LEVEL = 14;
 
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored

@@ -31,6 +31,7 @@ export { TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "./tenant-
 export {
   SAMPLED_PREFIX_BYTES,
   USER_LIMITS,
+  emptyPrefixProblem,
   isOverQuota,
   quotaUsedRatio,
   quotasLevelError,

@@ -42,6 +42,18 @@ export function usersProblem(users: readonly UserInit[]): string | undefined {
   return bytes > USER_LIMITS.bytes ? `the users take ${bytes} bytes, ${USER_LIMITS.bytes} are allowed` : undefined;
 }
 
+/** Why a request is refused that grants all keys without confirming it in `allKeys`, if it does. */
+export function emptyPrefixProblem(
+  users: readonly User[],
+  allKeys: Readonly<Record<string, string>>,
+): string | undefined {
+  const user = users.find(({ name, grants }) =>
+    grants.some(({ prefix, access }) => prefix === "" && allKeys[name] !== access && allKeys[name] !== "write"),
+  );
+  if (user === undefined) return undefined;
+  return `user ${JSON.stringify(user.name.slice(0, 50))}: a prefix is empty, which grants all keys only with all_keys`;
+}
+
 /** Whether a PD member below `QUOTAS_LEVEL` would refuse the list, or drop a part of it. */
 export function needsQuotasLevel(users: readonly UserInit[]): boolean {
   return users.length > FORMER_MAX_USERS || users.some((user) => hasQuota(user) || !FORMER_NAME.test(user.name ?? ""));

@@ -8,7 +8,7 @@ import { code, page, prose, sentence, table } from "./markdown.mjs";
 /** @typedef {ReturnType<typeof buildProgram>} Command */
 
 /** Only a command's action uses the environment, and no action runs here. */
-const NO_ENVIRONMENT = /** @type {never} */ ({});
+const NO_ENVIRONMENT = /** @type {never} */ ({ cli: {} });
 const PROGRAMS = [
   localCommand(),
   buildProgram(NO_ENVIRONMENT),

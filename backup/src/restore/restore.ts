@@ -2,6 +2,7 @@
  * A restore in two steps: planning checks the backup and the target and changes nothing, and applying can be repeated
  * after any interruption.
  */
+import { withAllKeys } from "@rhea/client";
 import { RheaError, fromLatin1, quoteKey } from "@rhea/common";
 import { STARTED_EMPTY, keyspaceRange, type ClusterConfigInit, type RestoredKind } from "@rhea/proto";
 import { listChains } from "../repository/catalog.js";
@@ -173,7 +174,7 @@ export async function applyRestore(dependencies: RestoreDependencies, plan: Rest
     // First, so that a revoked administrator is refused before the cluster is closed.
     if (revocations) await admin.setClusterConfig({ revocations });
     await admin.beginRestore(id, { force: (plan.target.unfinished ?? id) !== id });
-    if (Object.keys(config).length > 0) await admin.setClusterConfig(config);
+    if (Object.keys(config).length > 0) await admin.setClusterConfig(withAllKeys(config));
     return writeAll(dependencies, plan);
   });
   await admin.endRestore(id);

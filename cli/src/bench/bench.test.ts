@@ -46,8 +46,8 @@ describe("rheactl bench", () => {
   const OTHERS = ["team/", "team/rheactl-bench-", "team/rheactl-bench-0/1", "team/z"];
   let store: MapStore;
   let keyboard: Keyboard;
-  const bench = (options: string) =>
-    rheactl(`bench --prefix team/ --keys 20 --duration 600 -o json ${options}`, {
+  const bench = (options: string, keys = 20) =>
+    rheactl(`bench --prefix team/ --keys ${keys} --duration 600s -o json ${options}`, {
       connect: async () => store.client(),
       onInterrupt: keyboard.onInterrupt,
     });
@@ -124,7 +124,7 @@ describe("rheactl bench", () => {
 
   it("leaves calls of a fixed rate out, and says so, rather than let them pile up", async () => {
     // Scans of up to 200 MB: two may wait at a time, and ten fall due each millisecond.
-    const options = "--rate 10000 --mix put=999999999,scan=1 --keys 2000 --value-size 100000 --scan-length 2000";
+    const options = "--rate 10000 --mix put=999999999,scan=1 --value-size 100000 --scan-length 2000";
     let [open, most] = [0, 0];
     store.serve = async ({ name }) => {
       if (store.calls === 2_020) keyboard.interrupt();
@@ -133,7 +133,7 @@ describe("rheactl bench", () => {
       await nextTurn();
       return open--;
     };
-    const { notSent } = JSON.parse((await bench(options)).out) as BenchReport;
+    const { notSent } = JSON.parse((await bench(options, 2_000)).out) as BenchReport;
     assert.deepEqual([most, notSent > 0], [2, true]);
   });
 

@@ -83,7 +83,7 @@ export function workloadOf(options: BenchOptions): Workload {
           ),
         }
       : { perSecond: numberWithin(options.rate, "--rate", 1, 1_000_000) };
-  const seconds = durationMs(options.duration, "--duration", { bare: "s", minMs: 1_000, maxMs: 86_400_000 }) / 1_000;
+  const seconds = durationMs(options.duration, "--duration", { minMs: 1_000, maxMs: 86_400_000 }) / 1_000;
   return { mix, distribution: options.distribution, keys, valueBytes, scanLength, loadModel, seconds, maxInFlight };
 }
 

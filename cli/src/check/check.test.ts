@@ -40,7 +40,7 @@ describe("rheactl check", () => {
 
   it("passes a correct store, and leaves nothing behind", async () => {
     store.values.set("theirs", "1");
-    const { code, out, err } = await check("--duration 3");
+    const { code, out, err } = await check("--duration 3s");
     assert.deepEqual([code, err, [...store.values.keys()]], [0, "", ["theirs"]]);
     assert.deepEqual([store.sequences.size, store.owners.size], [0, 0]);
     assert.match(out, /^linearizable: \d{3,} reads and \d{3,} writes by 2 clients in 3 s; 0 more failed, 0 have/);
@@ -69,7 +69,7 @@ describe("rheactl check", () => {
       if (!first.has(key)) first.set(key, apply());
       return first.get(key);
     };
-    const { code, out, err } = await check("--duration 60");
+    const { code, out, err } = await check("--duration 60s");
     assert.deepEqual([code, store.values.size], [6, 0]);
     assert.match(out, /^violation: .*\nkey "rheactl-check-\w+\/0\/\d+": no order[^]*client \d: \w+ .*would answer/);
     assert.match(err, /^error CORRUPTION: check: no order of the operations on rheactl-check-/);
@@ -157,7 +157,7 @@ describe("rheactl check", () => {
   it("is undecided, and ends with 4, when the cluster does not answer at the end", async () => {
     store.serve = ({ name }, apply) =>
       store.calls > 950 && name !== "deleteRange" ? Promise.reject(timeout(false)) : apply();
-    const { code, out, err } = await check("--duration 1");
+    const { code, out, err } = await check("--duration 1s");
     assert.equal(code, 4);
     assert.match(out, /^undecided: /);
     assert.match(err, /could not be read at the end/);
@@ -179,7 +179,7 @@ describe("rheactl check", () => {
   it("ends at once for a user who may only read", async () => {
     const denied = new RheaError("PERMISSION_DENIED", "no grant", { details: { maybeApplied: false } });
     store.serve = ({ isRead }, apply) => (isRead ? apply() : Promise.reject(denied));
-    const { code, out, err } = await check("--duration 60");
+    const { code, out, err } = await check("--duration 60s");
     assert.deepEqual([code, out, err], [1, "", "error PERMISSION_DENIED: no grant\n"]);
     assert.ok(store.calls < 100);
   });
@@ -190,7 +190,7 @@ describe("rheactl check", () => {
       if (store.calls === 500) keyboard.interrupt();
       return apply();
     };
-    const { code, out } = await check("--duration 60 -o json", keyboard);
+    const { code, out } = await check("--duration 60s -o json", keyboard);
     const { verdict, interrupted } = JSON.parse(out) as Record<string, unknown>;
     assert.deepEqual([code, verdict, interrupted, store.values.size], [130, "linearizable", true, 0]);
   });

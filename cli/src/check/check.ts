@@ -17,8 +17,7 @@ export interface CheckOptions {
  */
 export async function check(context: CommandContext, options: CheckOptions): Promise<void> {
   const { cli } = context;
-  const seconds =
-    durationMs(options.duration, "--duration", { bare: "s", minMs: 1_000, maxMs: 7 * 86_400_000 }) / 1_000;
+  const seconds = durationMs(options.duration, "--duration", { minMs: 1_000, maxMs: 7 * 86_400_000 }) / 1_000;
   const count = numberWithin(options.clients, "--clients", 1, 32);
   const clients = [await context.client()];
   while (clients.length < count) clients.push(await context.anotherClient());

@@ -54,6 +54,9 @@ function parseSetting(text: string): ClusterConfigInit {
 /** `cluster`: id, members and configuration; `--set` changes it. */
 export async function cluster(context: CommandContext, options: { readonly set?: readonly string[] }): Promise<void> {
   const changes = (options.set ?? []).map(parseSetting);
+  const names = changes.flatMap((change) => Object.keys(change));
+  const repeated = names.find((name, at) => names.indexOf(name) !== at);
+  if (repeated !== undefined) throw new RheaError("INVALID_ARGUMENT", `--set ${repeated} is given more than once`);
   const admin = await context.admin();
   if (changes.length > 0) await admin.setClusterConfig(Object.assign({}, ...changes) as ClusterConfigInit);
   const info = await admin.clusterInfo();

@@ -26,7 +26,6 @@ interface VersionOptions {
 const conditionOf = ({ ifVersion }: VersionOptions): { version?: string } =>
   ifVersion === undefined ? {} : { version: ifVersion };
 
-/** A unit is required: other databases read a bare TTL as seconds, and other rheactl flags as ms. */
 function ttlMsOf({ ttl }: WriteOptions): number | undefined {
   return ttl === undefined ? undefined : durationMs(ttl, "--ttl");
 }

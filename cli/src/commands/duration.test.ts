@@ -18,15 +18,15 @@ describe("flags that take a time", () => {
     return times;
   }
 
-  it("take a unit, and a bare number as before", async () => {
+  it("take a unit, which only 0 may lack", async () => {
     assert.deepEqual(await timesOf("--timeout 2m --lease 30s --wait 1h"), [120_000, 30_000, 3_600_000]);
-    assert.deepEqual(await timesOf("--timeout 70 --lease 500 --wait 0"), [70, 500, 0]);
-    assert.deepEqual(await timesOf("--timeout 1e4 --lease 1.5s --wait 1h30m"), [10_000, 1_500, 5_400_000]);
+    assert.deepEqual(await timesOf("--timeout 70ms --lease 500ms --wait 0"), [70, 500, 0]);
+    assert.deepEqual(await timesOf("--timeout 10s --lease 1.5s --wait 1h30m"), [10_000, 1_500, 5_400_000]);
   });
 
   for (const [line, expected] of [
     ["check --duration 8d", "expected at most 7d"],
-    ["check --duration 604801", "expected at most 7d"],
+    ["check --duration 604801s", "expected at most 7d"],
     ["bench --duration 999ms", "expected at least 1s"],
     ["top --interval 61m", "expected at most 1h"],
     ["lock a --lease 1.5ms -- true", "it is not a whole number of milliseconds"],

@@ -3,11 +3,10 @@ import { RheaError, parseDuration } from "@rhea/common";
 import { plainDigits } from "./context.js";
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-type Unit = keyof typeof UNIT_MS;
 
 interface DurationRules {
-  /** The unit of a number that has none; default: such a number is refused. */
-  readonly bare?: Unit;
+  /** Set only if the name of the setting ends in this unit. Otherwise a number other than 0 needs its own. */
+  readonly bare?: "ms";
   /** Default 1. */
   readonly minMs?: number;
   readonly maxMs?: number;

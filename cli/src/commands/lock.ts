@@ -21,8 +21,8 @@ const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
 /** Ends with the command's exit code. Throws LOCK_HELD, LOCK_LOST. */
 export async function lock(context: CommandContext, name: string, command: string[], flags: LockFlags): Promise<void> {
-  const leaseMs = durationMs(flags.lease, "--lease", { bare: "ms" });
-  const timeoutMs = flags.wait === undefined ? undefined : durationMs(flags.wait, "--wait", { bare: "ms", minMs: 0 });
+  const leaseMs = durationMs(flags.lease, "--lease");
+  const timeoutMs = flags.wait === undefined ? undefined : durationMs(flags.wait, "--wait", { minMs: 0 });
   const held = (await context.client()).lock(name, { leaseMs });
   await held.lock({ timeoutMs, context: flags.context ?? `${hostname()}, pid ${process.pid}` });
   let code: number;

@@ -1,6 +1,6 @@
 /** The commands under `rheactl user` that manage PD's list of users. */
 import { RheaError, bytesText } from "@rhea/common";
-import type { Admin, Grant, User, UserInit, UserUsage } from "@rhea/client";
+import type { Admin, Grant, GrantSettings, User, UserSettings, UserUsage } from "@rhea/client";
 import { TENANT_WEIGHT, ownPrefixes, quotaUsedRatio } from "@rhea/proto";
 import { warn } from "../diagnostics.js";
 import { numberWithin, print, printText, type CommandContext } from "./context.js";
@@ -14,19 +14,23 @@ interface Flags {
   readonly weight?: string;
 }
 
+const grantOf = (prefix: string, access: string): GrantSettings => ({
+  prefix,
+  access,
+  ...(prefix === "" && { allKeys: true }),
+});
+
 /** Only what the flags give. */
-function settingsOf({ write = [], read = [], allKeys = false, quota, weight }: Flags): UserInit {
-  if ([...write, ...read].includes("") !== allKeys)
+function settingsOf({ write = [], read = [], allKeys = false, quota, weight }: Flags): UserSettings {
+  // With two, one of them could be an unset variable.
+  if ([...write, ...read].filter((prefix) => prefix === "").length !== Number(allKeys))
     throw new RheaError(
       "INVALID_ARGUMENT",
       allKeys
-        ? '--all-keys needs --read "" or --write ""'
+        ? '--all-keys needs exactly one --read "" or --write ""'
         : "a prefix is empty, which would grant all keys: add --all-keys if you mean that",
     );
-  const grants = [
-    ...write.map((prefix) => ({ prefix, access: "write" })),
-    ...read.map((prefix) => ({ prefix, access: "read" })),
-  ];
+  const grants = [...write.map((prefix) => grantOf(prefix, "write")), ...read.map((prefix) => grantOf(prefix, "read"))];
   return {
     ...(grants.length > 0 && { grants }),
     ...(quota !== undefined && { quotaBytes: sizeBytes(quota, "--quota") }),
@@ -49,7 +53,7 @@ export async function requireUser(admin: Admin, name: string): Promise<User> {
 }
 
 /** Prints the resulting grants and quota. Users may share keys, but a prefix without its slash does so by mistake. */
-async function putUser(context: CommandContext, user: UserInit, verb: string): Promise<void> {
+async function putUser(context: CommandContext, user: UserSettings, verb: string): Promise<void> {
   const admin = await context.admin();
   await admin.putUser(user);
   const users = (await admin.clusterInfo()).config?.users?.list ?? [];

@@ -1,6 +1,6 @@
 /** `rheactl watch`: prints changes as they happen, and on exit the position to resume from. */
 import { ERROR_CODES, RheaError, keyText } from "@rhea/common";
-import { CompactedError, type Watch, type WatchEvent, type WatchOptions } from "@rhea/client";
+import { CompactedError, type AtomicWatch, type Watch, type WatchEvent, type WatchOptions } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
 import { startProgress, warn, type Progress } from "../diagnostics.js";
 import { jsonBytes, renderRecord, write } from "../output.js";
@@ -94,11 +94,15 @@ export async function watch(context: CommandContext, words: readonly string[], f
   });
 }
 
-/** Takes the next event only when the last one is written, so a slow reader slows the watch and fills no memory. */
+async function* singly(events: Watch): AsyncGenerator<WatchEvent[]> {
+  for await (const event of events) yield [event];
+}
+
+/** Takes the next batch only when the last one is written, so a slow reader slows the watch and fills no memory. */
 async function printEvents(
   context: CommandContext,
   progress: Progress,
-  events: Watch,
+  events: Watch | AtomicWatch,
   limit: number,
   isBase64: boolean,
 ): Promise<void> {
@@ -106,12 +110,19 @@ async function printEvents(
   progress.show("the watch has begun");
   let count = 0;
   try {
-    for await (const event of events) {
+    let before = events.position;
+    for await (const batch of "batches" in events ? events.batches() : singly(events)) {
       progress.clear();
-      const text =
-        output === "table" ? lineOf(event, isBase64) : renderRecord(output, recordOf(event, events.position, isBase64));
-      await write(cli.stdout, `${text}\n`);
-      if (++count >= limit) return;
+      const after = events.position;
+      for (const [at, event] of batch.entries()) {
+        // Whoever resumes from a line within a batch gets all of it again.
+        const position = at === batch.length - 1 ? after : before;
+        const text =
+          output === "table" ? lineOf(event, isBase64) : renderRecord(output, recordOf(event, position, isBase64));
+        await write(cli.stdout, `${text}\n`);
+      }
+      before = after;
+      if ((count += batch.length) >= limit) return;
     }
   } finally {
     progress.clear();

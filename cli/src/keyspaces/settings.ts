@@ -15,7 +15,7 @@ export interface SettingsOptions {
   readonly history?: string;
   readonly progressInterval?: string;
   readonly clientCa?: string;
-  readonly clientNames?: string;
+  readonly clientNames?: string | false;
   readonly passwordLogin?: string;
   readonly tokenTtl?: string;
   readonly maxRequestBytes?: string;
@@ -43,7 +43,7 @@ export function settingsOf(cwd: string, name: string, options: SettingsOptions):
     progressMs: time(progressInterval, "--progress-interval", KEYSPACE_SETTINGS.progressMs),
     clientCas: clientCa === undefined ? undefined : { certificates: authorities(cwd, clientCa) },
     clientNames:
-      clientNames === undefined ? undefined : { names: clientNames === "" ? [] : clientNames.split(/\s*,\s*/) },
+      clientNames === undefined ? undefined : { names: clientNames === false ? [] : clientNames.split(/\s*,\s*/) },
     passwordLogin: passwordLogin === undefined ? undefined : passwordLogin === "on",
     tokenTtlMs: time(options.tokenTtl, "--token-ttl", KEYSPACE_SETTINGS.tokenTtlMs),
     maxRequestBytes:

@@ -61,10 +61,10 @@ export async function connectCluster(
   const sharedFor = (wanted: Target) => {
     return byTimeout.getOrInsertComputed(wanted.timeoutMs, () => sharedConnections(cli, wanted));
   };
-  const flags = ["--timeout", String(context.timeoutMs), "-o", context.output];
   const tunnelled: CliEnvironment = {
     ...cli,
     target,
+    defaults: { timeout: `${context.timeoutMs}ms`, output: context.output },
     dial: target.dial,
     dashboard: dashboardOptions(kube, name),
     connect: (wanted) => sharedFor(wanted).client(),
@@ -73,7 +73,7 @@ export async function connectCluster(
       pd.length > 0 ? sharedFor(wanted).admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd)),
   };
   return {
-    run: (args) => runCli([...flags, ...args], tunnelled),
+    run: (args) => runCli(args, tunnelled),
     async close() {
       for (const shared of byTimeout.values()) await shared.close();
       tunnel.close();

@@ -2,6 +2,8 @@
 import type { Command } from "commander";
 import { createProgram, outputOption, runProgram } from "../command-line.js";
 import { durationMs } from "../commands/duration.js";
+import { explicitFlags } from "../commands/explicit-flags.js";
+import { warn } from "../diagnostics.js";
 import type { OutputFormat } from "../output.js";
 import { buildProgram } from "../program.js";
 import { drainStore, restartAll, undoDrain } from "./change.js";
@@ -72,7 +74,7 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
     <A extends unknown[]>(work: (context: PluginContext, ...args: A) => Promise<unknown>) =>
     async (...args: A) => {
       const { timeout, output, ...choice } = program.opts<GlobalOptions>();
-      const timeoutMs = durationMs(timeout, "--timeout", { bare: "ms" });
+      const timeoutMs = durationMs(timeout, "--timeout");
       const kube = await environment.openKube(choice);
       try {
         const code = await work({ kube, cli: environment.cli, output, timeoutMs, wallMs: environment.wallMs }, ...args);
@@ -87,7 +89,15 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
       .command(usage)
       .description(description)
       .addOption(outputOption())
-      .on("option:output", (format: string) => program.setOptionValue("output", format));
+      .on("option:output", (output: OutputFormat) => {
+        const earlier = program.opts<GlobalOptions>().output;
+        if (program.getOptionValueSource("output") === "cli" && earlier !== output)
+          warn(
+            { cli: environment.cli, output },
+            `--output is given more than once: the last value overrides ${earlier}`,
+          );
+        program.setOptionValue("output", output);
+      });
 
   command("status <name>", "show conditions, members, stores and blocked actions").action(run(showStatus));
   command("plan <name>", "show the operator's next actions, why they are safe and how to undo them").action(
@@ -110,7 +120,7 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
       .passThroughOptions()
       .action(
         run((context, name: string, rest: string[]) =>
-          forwardCommand(context, name, word === "ctl" ? rest : [word, ...rest]),
+          forwardCommand(context, name, [...sharedFlags(program), ...(word === "ctl" ? rest : [word, ...rest])]),
         ),
       );
   }
@@ -126,6 +136,10 @@ function addRecoverFlags(command: Command, { cli }: PluginEnvironment): Command 
     "most PD members are permanently lost: delete the rest and start an empty PD; implied by lost or stale volumes",
   );
 }
+
+/** The given flags that `rheactl` has too, so that it notices a second value. */
+const sharedFlags = (program: Command): string[] =>
+  explicitFlags(program).filter((flag) => /^--(?:timeout|output)=/.test(flag));
 
 async function forwardCommand(context: PluginContext, name: string, args: readonly string[]): Promise<number> {
   const connection = await connectCluster(context, name);

@@ -84,7 +84,7 @@ export class MapStore {
       }),
       compareAndPut: this.#call(
         "compareAndPut",
-        (key, expect: Value | undefined, update: Value | undefined, options?: WriteOptions) =>
+        (key, expect: Value | undefined, update: Value, options?: WriteOptions) =>
           this.#compare([{ key, expect, update }], options),
       ),
     };

@@ -23,7 +23,7 @@ export interface TopOptions {
 /** Runs until the user quits. Prints one frame instead with `--once`, without a terminal, or as JSON or YAML. */
 export async function top(context: CommandContext, options: TopOptions): Promise<void> {
   const { cli, output } = context;
-  const intervalMs = durationMs(options.interval, "--interval", { bare: "s", minMs: 1_000, maxMs: 3_600_000 });
+  const intervalMs = durationMs(options.interval, "--interval", { minMs: 1_000, maxMs: 3_600_000 });
   const limit = wholeNumber(options.limit, "--limit");
   const admin = await context.admin();
   const { openScreen } = cli;

@@ -11,7 +11,6 @@ import {
   RaftMethods,
   type AddOperationResponse,
   type ClusterConfig,
-  type ClusterConfigInit,
   type ClusterInfoResponse,
   type Operation,
   type RebuildRecordsResponse,
@@ -35,7 +34,7 @@ import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
 import type { PdClient, WithTimeout } from "./pd-client.js";
 import { restoreCalls, type RestoreAdmin } from "./restore.js";
 import { createRetainedDataCalls, type StoreKept } from "./retained-data.js";
-import { checkUsers, userCalls, type UserAdmin } from "./users.js";
+import { allKeysOf, checkUsers, userCalls, withAllKeys, type ClusterConfigChange, type UserAdmin } from "./users.js";
 
 /** Who asks for a change: recorded with every operation. */
 export type Origin = "operator" | "user";
@@ -122,7 +121,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin, UserAdmi
   readonly keyspaces: KeyspaceAdmin;
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
   /** Changes the fields given; returns all of the configuration. `revocations` add to the earlier ones. */
-  setClusterConfig(config: ClusterConfigInit, options?: CallOptions): Promise<ClusterConfig>;
+  setClusterConfig(config: ClusterConfigChange, options?: CallOptions): Promise<ClusterConfig>;
   /**
    * Lets a PD that has started empty begin a new cluster. Resolves to false if that has happened already. Rejects with
    * PD_RECORDS_LOST if stores with data have called it.
@@ -304,7 +303,7 @@ export function createAdminCalls(
     async clusterInfo(options) {
       const info = await pd.call(PdMethods.ClusterInfo, { header }, withTimeout(options));
       pd.learn(info.members.map(({ address }) => address));
-      return info;
+      return Object.assign(info, { config: info.config && withAllKeys(info.config) });
     },
     async initCluster(options) {
       return !(await pd.call(PdMethods.InitCluster, { header }, withTimeout(options))).wasInitialized;
@@ -312,13 +311,11 @@ export function createAdminCalls(
     async setClusterConfig(config, options) {
       const [wrong] = numbersOutOfRange(config);
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
-      await checkUsers(pd, config.users?.list ?? [], withTimeout(options));
-      const response = await pd.call(
-        PdMethods.SetClusterConfig,
-        { header, config, restoreEpoch },
-        withTimeout(options),
-      );
-      return present(response.config, PdMethods.SetClusterConfig.path);
+      const users = config.users?.list;
+      await checkUsers(pd, users ?? [], withTimeout(options));
+      const request = { header, config, restoreEpoch, allKeys: allKeysOf(users ?? []), noUsers: users?.length === 0 };
+      const response = await pd.call(PdMethods.SetClusterConfig, request, withTimeout(options));
+      return withAllKeys(present(response.config, PdMethods.SetClusterConfig.path));
     },
     async members(options) {
       const { members } = await pd.call(PdMethods.GetMembers, { header }, withTimeout(options));

@@ -40,7 +40,7 @@ describe("a closed client", () => {
 describe("a call to PD whose time runs out", () => {
   for (const [code, said] of [
     ["UNAVAILABLE", "no answer from PD"],
-    ["PD_NOT_LEADER", "not accepted by PD"],
+    ["PD_NOT_LEADER", "not confirmed by PD"],
   ] as const) {
     it(`says "${said}" after ${code}`, async () => {
       const time = new VirtualTime();

@@ -214,7 +214,8 @@ export class PdClient {
   /** The operator reports the `cause` in place of this error, so it must be the unwrapped error of an attempt. */
   #timeoutError(path: string, timeoutMs: number, attempts: number, last: RheaError): RheaError {
     const isUnresponsive = last.code === "UNAVAILABLE" || last.code === "DEADLINE_EXCEEDED";
-    const outcome = isUnresponsive ? "no answer from PD" : "not accepted by PD";
+    // An earlier attempt may have taken effect, whatever the last one was told.
+    const outcome = isUnresponsive ? "no answer from PD" : "not confirmed by PD";
     return new RheaError(
       "DEADLINE_EXCEEDED",
       `${path}: ${outcome} (${this.#addresses.join(", ")}) within ${timeoutMs} ms, ${attempts} attempts; last error: ${last.code}: ${last.message}`,

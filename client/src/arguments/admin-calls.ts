@@ -3,13 +3,18 @@
  * be listed in the call's order. A string beside a check lists wrong names for that field, which are refused with the
  * right one. Calls that change the cluster refuse `dryRun`, because ignoring it would make the change.
  */
+import { RheaError } from "@rhea/common";
 import { CLUSTER_SETTINGS, type KeyspaceSettings } from "@rhea/proto";
 import {
   arrayOf,
+  boolean,
   bytes,
+  condition,
+  describing,
   flag,
   labels,
   number,
+  object,
   optional,
   string,
   unchecked,
@@ -30,15 +35,29 @@ const MISPLACED: readonly UnsupportedOption[] = [
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the next argument" },
 ];
 
-// A grant without a prefix covers all keys, so a misnamed prefix must be refused.
-const GRANT = exactShape({ prefix: [string, `${PREFIX[1]} prefixes key start range`], access: string });
-const USER = exactShape({
-  name: string,
-  grants: [arrayOf(GRANT), "grant"],
-  weight: number,
-  quotaBytes: quantity,
-  sharedQuota: exactShape({ prefix: string, bytes: quantity }),
+const GRANT_FIELDS = exactShape(
+  { prefix: [string, `${PREFIX[1]} prefixes key start range`], allKeys: [boolean, "all"], access: string },
+  [],
+  ["access"],
+);
+/** PD stores a grant of all keys as one with an empty prefix, which an unset variable would give too. */
+const GRANT = describing(GRANT_FIELDS.fields, (grant, path) => {
+  GRANT_FIELDS(grant, path);
+  const { prefix, allKeys } = grant as { readonly prefix?: string | null; readonly allKeys?: boolean | null };
+  if (Boolean(prefix) !== (allKeys === true)) return;
+  throw new RheaError("INVALID_ARGUMENT", `${path} needs exactly one of a prefix that is not empty and allKeys: true`);
 });
+const USER = exactShape(
+  {
+    name: string,
+    grants: [arrayOf(GRANT), "grant"],
+    weight: number,
+    quotaBytes: quantity,
+    sharedQuota: exactShape({ prefix: string, bytes: quantity }, [], ["prefix"]),
+  },
+  [],
+  ["name"],
+);
 const SETTING_TYPES = { integer: number, boolean: flag, string };
 const CLUSTER_CONFIG = exactShape(
   {
@@ -50,8 +69,12 @@ const CLUSTER_CONFIG = exactShape(
     ),
     replicas: [number, "maxReplicas replicationFactor"],
     logLevel: string,
-    revocations: exactShape({ list: arrayOf(exactShape({ role: string, name: string, beforeMs: unsigned })) }),
-    users: exactShape({ list: arrayOf(USER) }),
+    revocations: exactShape(
+      { list: arrayOf(exactShape({ role: string, name: string, beforeMs: unsigned })) },
+      [],
+      ["list"],
+    ),
+    users: exactShape({ list: arrayOf(USER) }, [], ["list"]),
   },
   [
     ...MISPLACED,
@@ -97,7 +120,13 @@ const OPERATIONS = shape({
 });
 
 const RECOVERY = shape(
-  { lost: arrayOf(unchecked), fromCopies: flag, confirmed: unchecked, revisionMargin: number, sequenceMargin: number },
+  {
+    lost: arrayOf(unchecked),
+    fromCopies: flag,
+    confirmed: condition(object),
+    revisionMargin: number,
+    sequenceMargin: number,
+  },
   [DRY_RUN],
 );
 
@@ -140,12 +169,20 @@ export const ADMIN_CALLS = {
   tenantLoads: asyncCall({ address: string, options: CALL }),
   keptOn: syncCall({ address: string }),
   rebuildRecords: asyncCall({
-    request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),
+    request: shape(
+      { preview: [flag, "dryRun"], incomplete: [flag, "force"], since: condition(quantity), ...CALL_FIELDS },
+      [],
+      ["preview"],
+    ),
   }),
   compareRegion: asyncCall({ regionId: unsigned, options: shape({ ...CALL_FIELDS, isUnthrottled: flag }, [DRY_RUN]) }),
   initCluster: asyncCall({ options: REQUEST }),
   newRestoreEpoch: query,
-  claimRestore: asyncCall({ epoch: unsigned, range: shape({ start: bytes, end: bytes }), options: REQUEST }),
+  claimRestore: asyncCall({
+    epoch: unsigned,
+    range: shape({ start: bytes, end: bytes }, [], ["start", "end"]),
+    options: REQUEST,
+  }),
   releaseRestore: asyncCall({ epoch: unsigned, options: REQUEST }),
   beginRestore: restoreChange,
   endRestore: restoreChange,
@@ -173,8 +210,8 @@ const SETTINGS = {
   maxTxnOps: quantity,
   passwordLogin: flag,
   tokenTtlMs: [quantity, "authTokenTtl"],
-  clientNames: shape({ names: arrayOf(string) }),
-  clientCas: [shape({ certificates: arrayOf(bytes) }), "clientCa"],
+  clientNames: shape({ names: arrayOf(string) }, [], ["names"]),
+  clientCas: [shape({ certificates: arrayOf(bytes) }, [], ["certificates"]), "clientCa"],
 } as const satisfies Record<keyof KeyspaceSettings, Field>;
 const NEW_KEYSPACE = shape(
   {

@@ -4,7 +4,18 @@ import { RheaError } from "@rhea/common";
 /**
  * Throws INVALID_ARGUMENT unless the value is acceptable. `path` names it in the message, such as `put: options.ttlMs`.
  */
-export type Check = (value: unknown, path: string) => void;
+export interface Check {
+  (value: unknown, path: string): void;
+  /** Of an object: the checks of its properties, by which a test finds every option. */
+  readonly fields?: ReadonlyMap<string, Check> | undefined;
+  readonly isCondition?: boolean;
+}
+
+export const describing = (fields: Check["fields"], check: Check): Check => Object.assign(check, { fields });
+
+/** For a property that may be left out, but not be null or undefined, because the call would then do more. */
+export const condition = (check: Check): Check =>
+  Object.assign((value: unknown, path: string) => check(value, path), { isCondition: true });
 
 /** Whether the value can be read as named properties. Instances of the caller's own classes can. */
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -53,6 +64,7 @@ export const iterable = expecting(
   "an array",
   (value) => typeof value === "object" && value !== null && Symbol.iterator in value,
 );
+export const object = expecting("an object", isObject);
 export const abortSignal = expecting("an AbortSignal", (value) => "addEventListener" in Object(value));
 export const labels = expecting(
   'a string for each label, such as { zone: "a" }',
@@ -71,14 +83,14 @@ export const unsigned = expecting(
 export const quantity: Check = (value, path) => unsigned(typeof value === "number" ? Math.floor(value) : value, path);
 
 export function optional(check: Check): Check {
-  return (value, path) => {
+  return describing(check.fields, (value, path) => {
     if (value !== undefined && value !== null) check(value, path);
-  };
+  });
 }
 
 export function arrayOf(check: Check): Check {
-  return (value, path) => {
+  return describing(check.fields, (value, path) => {
     if (!Array.isArray(value)) throw mismatch(path, value, "an array");
     for (let index = 0; index < value.length; index++) check(value[index], `${path}[${index}]`);
-  };
+  });
 }

@@ -28,7 +28,7 @@ import { asyncCall, generatorCall, syncCall, type Signature } from "./signature.
 const [key, value, version] = [unchecked, unchecked, unchecked];
 const ttlMs = [unchecked, options.TTL_ALIASES] as const;
 
-/** An undefined `expect` or `update` has a meaning, so a misnamed one would write or delete the wrong thing. */
+/** An undefined `expect` has a meaning, so a misnamed one would write the wrong thing. */
 const COMPARISON: readonly UnsupportedOption[] = [
   options.NO_KEEP_TTL,
   ...STATE_CONDITIONS,
@@ -48,9 +48,11 @@ const PUT_ENTRY = shape(
   [options.NO_KEEP_TTL, ...exceptRecordFields(ENTRY_CONDITIONS)],
   ["key", "value"],
 );
-const COMPARE_ENTRY = shape({ key: bytes, expect: bytes, update: bytes, ttlMs }, exceptRecordFields(COMPARISON), [
-  "key",
-]);
+const COMPARE_ENTRY = shape(
+  { key: bytes, expect: bytes, update: bytes, delete: [boolean, "remove"], ttlMs },
+  exceptRecordFields(COMPARISON),
+  ["key"],
+);
 const PROCEDURE_CALL = shape(
   { name: unchecked, version: unchecked, keys: [unchecked, "key"], args: [bytes, "arg argv arguments params input"] },
   [
@@ -82,7 +84,7 @@ const PER_BATCH: UnsupportedOption = {
 const KEY_OPERATION = shape({ key }, [PER_BATCH, ...options.rangeRefusals("scan")]);
 
 /** By type. Wrong values are left to each operation, which fails on its own. */
-const BATCH_OPERATIONS = {
+export const BATCH_OPERATIONS = {
   get: KEY_OPERATION,
   containsKey: KEY_OPERATION,
   ttl: KEY_OPERATION,
@@ -90,7 +92,11 @@ const BATCH_OPERATIONS = {
   putIfAbsent: shape({ key, value, ttlMs }, [PER_BATCH, ...exceptIfAbsent(ENTRY_CONDITIONS)]),
   getAndPut: shape({ key, value, ttlMs }, [PER_BATCH, options.NO_KEEP_TTL, ...ENTRY_CONDITIONS]),
   merge: shape({ key, value, ttlMs }, [PER_BATCH, ...ENTRY_CONDITIONS]),
-  compareAndPut: shape({ key, expect: value, update: value, ttlMs }, [PER_BATCH, ...COMPARISON]),
+  compareAndPut: shape({ key, expect: value, update: value, ttlMs }, [
+    PER_BATCH,
+    ...COMPARISON,
+    { names: "delete remove", advice: "use compareAndPutAll, or atomic().check(key, expect).delete(key)" },
+  ]),
   delete: shape({ key, version }, [PER_BATCH, ...ENTRY_CONDITIONS, ...options.rangeRefusals("deleteRange")]),
   getSequence: shape({ key, step: [unchecked, "steps count by increment"] }, [
     PER_BATCH,
@@ -113,8 +119,10 @@ export const checkBatchOperation: Check = (operation, path) => {
   check(operation, path);
 };
 
-const deleteRange: Signature = (name, call) => {
-  const byRange = asyncCall({ range: options.RANGE_TO_DELETE, options: options.DELETE_RANGE })(name, call);
+const DELETE_BY_RANGE = asyncCall({ range: options.RANGE_TO_DELETE, options: options.DELETE_RANGE });
+
+const eitherForm = (...[name, call]: Parameters<Signature>): ReturnType<Signature> => {
+  const byRange = DELETE_BY_RANGE(name, call);
   const byBounds = asyncCall({ start: optional(bytes), end: optional(bytes), options: options.DELETE_RANGE })(
     name,
     call,
@@ -126,6 +134,7 @@ const deleteRange: Signature = (name, call) => {
     return Promise.reject(new RheaError("INVALID_ARGUMENT", `${name}: end is missing: ${advice}`));
   };
 };
+const deleteRange: Signature = Object.assign(eitherForm, { parameters: DELETE_BY_RANGE.parameters });
 
 const read = asyncCall({ key, options: options.READ });
 

@@ -12,6 +12,7 @@ import {
   boolean,
   bytes,
   callback,
+  describing,
   milliseconds,
   string,
   unchecked,
@@ -155,14 +156,14 @@ export const DELETE_RANGE = shape({ ...RANGE_FIELDS, all: boolean, ...CALL_FIELD
   { names: `limit ${LIMIT_ALIASES}`, advice: "scan with a limit and pass the keys to deleteAll" },
 ]);
 /** Refuses every unknown field, because ignoring one that narrows the range would delete too much. */
-export const RANGE_TO_DELETE: Check = (range, path) => {
+export const RANGE_TO_DELETE = describing(DELETE_RANGE.fields, (range, path) => {
   DELETE_RANGE(range, path);
   const unknown = Object.keys(range as object).find(
     (name) => !(name in RANGE_FIELDS || name in CALL_FIELDS || name === "all"),
   );
   if (unknown !== undefined)
     throw new RheaError("INVALID_ARGUMENT", `${path}.${unknown} is not supported: use only prefix, start, end and all`);
-};
+});
 export const NO_SEQUENCE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "sequences never expire" };
 export const SEQUENCE = shape(CALL_FIELDS, [NO_SEQUENCE_TTL, ...CONDITIONS]);
 export const RESET_SEQUENCE = shape(CALL_FIELDS, [

@@ -4,13 +4,13 @@
  * between calls.
  */
 import { RheaError } from "@rhea/common";
-import { isObject, mismatch, type Check } from "./checks.js";
+import { describing, isObject, mismatch, type Check } from "./checks.js";
 
 type Properties = Readonly<Record<string, unknown>>;
 
 /**
  * A property's check, optionally with the names that other libraries use for it, separated by spaces. Null and
- * undefined are not checked.
+ * undefined are checked only in a `condition`.
  */
 export type Field = Check | readonly [check: Check, aliases: string];
 
@@ -69,9 +69,10 @@ function misnaming(given: string, name: string, field: Field): UnsupportedOption
 export function exactShape(
   fields: Readonly<Record<string, Field>>,
   refusals: readonly UnsupportedOption[] = [],
+  required: readonly string[] = [],
 ): Check {
-  const check = shape(fields, refusals);
-  return (object, path) => {
+  const check = shape(fields, refusals, required);
+  return describing(check.fields, (object, path) => {
     check(object, path);
     const [unknown] = Object.entries(object as Properties).filter(
       ([name, value]) => !Object.hasOwn(fields, name) && value !== undefined && value !== null,
@@ -79,7 +80,7 @@ export function exactShape(
     if (unknown === undefined) return;
     const known = Object.keys(fields).join(", ");
     throw new RheaError("INVALID_ARGUMENT", `${path}.${unknown[0]} is not supported: the fields are ${known}`);
-  };
+  });
 }
 
 /** Makes the check of an object. `required` fields are checked also when they are absent. */
@@ -98,13 +99,13 @@ export function shape(
     if (cache.size < MAX_CACHED_NAMES) cache.set(property, found);
     return found;
   };
-  return (object, path) => {
+  return describing(checks, (object, path) => {
     if (!isObject(object)) throw mismatch(path, object, `an object { ${[...checks.keys()].join(", ")} }`);
     for (const name in object) {
       const check = checks.get(name);
       if (check !== undefined) {
         const value = object[name];
-        if (value !== undefined && value !== null) check(value, `${path}.${name}`);
+        if ((value !== undefined && value !== null) || check.isCondition === true) check(value, `${path}.${name}`);
         continue;
       }
       for (const { advice, when, includesNullish = false } of cache.get(name) ?? refusalsOf(name)) {
@@ -118,5 +119,5 @@ export function shape(
       const value = object[name];
       if (value === undefined || value === null) checks.get(name)?.(value, `${path}.${name}`);
     }
-  };
+  });
 }

@@ -7,7 +7,10 @@ type ParameterChecks = Readonly<Record<string, Check>>;
 type Call = (...args: unknown[]) => unknown;
 
 /** Adds the checks to a call. */
-export type Signature = (name: string, call: Call) => Call;
+export interface Signature {
+  (name: string, call: Call): Call;
+  readonly parameters: ParameterChecks;
+}
 
 /** One row for each call of `T` that takes arguments. */
 type Signatures<T> = Readonly<Record<Exclude<keyof T, "admin" | "keyspaces" | "close" | "stats" | "list">, Signature>>;
@@ -40,7 +43,7 @@ function signature(parameters: ParameterChecks, fail: (error: RheaError) => unkn
     }));
   // Each transaction wraps its calls anew.
   const known: Record<string, ReturnType<typeof checksOf>> = {};
-  return (name, call) => {
+  const wrap = (name: string, call: Call): Call => {
     const checks = (known[name] ??= checksOf(name));
     return (...args) => {
       try {
@@ -60,6 +63,7 @@ function signature(parameters: ParameterChecks, fail: (error: RheaError) => unkn
       return call(...args);
     };
   };
+  return Object.assign(wrap, { parameters });
 }
 
 function raise(error: RheaError): never {

@@ -28,7 +28,7 @@ export type BatchOperation =
       readonly type: "compareAndPut";
       readonly key: Key;
       readonly expect?: Value | undefined;
-      readonly update?: Value | undefined;
+      readonly update: Value;
       readonly ttlMs?: number | undefined;
     }
   | { readonly type: "delete"; readonly key: Key; readonly version?: Version | null }

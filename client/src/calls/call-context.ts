@@ -108,6 +108,8 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
     value: body.value,
     expect: body.expect,
     endKey: body.endKey,
+    openStart: body.openStart,
+    openEnd: body.openEnd,
     entries: body.entries,
     step: body.step,
     ttlMs: body.ttlMs,

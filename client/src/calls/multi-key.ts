@@ -23,14 +23,16 @@ export interface PutEntry {
   readonly ttlMs?: number | undefined;
 }
 
-/** A key, the value it must have (undefined: it must be absent) and the one it gets (undefined: it is deleted). */
-export interface CompareAndPutEntry {
+/** A key, the value it must have (undefined: it must be absent), and either the one it gets or `delete: true`. */
+export type CompareAndPutEntry = {
   readonly key: Key;
   readonly expect?: Value | undefined;
-  readonly update: Value | undefined;
   /** Applies unless the call has a `ttlMs`. All values that one call writes must have the same TTL. */
   readonly ttlMs?: number | undefined;
-}
+} & (
+  | { readonly update: Value; readonly delete?: false | undefined }
+  | { readonly update?: undefined; readonly delete: true }
+);
 
 /** The client's multi-key calls. */
 export interface MultiKeyCalls {
@@ -122,16 +124,17 @@ const DELETE_RANGE = {
     kind: CommandKind.CMD_DELETE_RANGE,
     key: Buffer.from(part?.start ?? "", "latin1"),
     endKey: Buffer.from(part?.end ?? "", "latin1"),
+    openStart: part?.start === "",
+    openEnd: part?.end === "",
   }),
 };
 
 function toComparison(entry: CompareAndPutEntry, index: number): EntryPiece {
   const { key, expect, update } = entry;
-  // A misspelt field must not delete a key.
-  if (!("update" in entry))
+  if ((update === undefined) !== (entry.delete === true))
     throw new RheaError(
       "INVALID_ARGUMENT",
-      `compareAndPutAll: entry ${index} has no update; to delete, set it to undefined`,
+      `compareAndPutAll: entries[${index}] needs exactly one of update and delete: true`,
     );
   const expected = expect === undefined ? undefined : encodeValue(expect, "expect");
   const change = update === undefined ? { remove: true } : { value: encodeValue(update) };

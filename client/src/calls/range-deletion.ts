@@ -27,9 +27,9 @@ export function rangeDeletion(first: Key | Arguments, second: unknown, third?: A
   const range = (isObject(first) ? first : { start: first, end: second }) as Arguments;
   const options = (range === first ? (second as Arguments | undefined) : third) ?? {};
   const boundOf = (name: keyof KeyRange): Buffer | undefined => {
-    const source = [range, options].find((each) => name in each);
-    if (source === undefined) return undefined;
-    const bytes = encodeBound(source[name]);
+    const [bytes, again] = [range, options].filter((each) => name in each).map((each) => encodeBound(each[name]));
+    if (bytes === undefined) return undefined;
+    if (again?.equals(bytes) === false) refuse(`the range and the options differ in ${name}`);
     if (bytes.length > 0) return bytes;
     return refuse(`${name} is empty or unset (for an open range, leave it out and pass all: true)`);
   };

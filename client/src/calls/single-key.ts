@@ -53,9 +53,12 @@ const decodePrevious: Decode<Buffer | undefined> = (result) => {
   return value === null ? undefined : detach(value);
 };
 const decodeApplied: Decode<boolean> = (result) => commandResult(result).applied;
-const decodeSequence: Decode<Sequence> = (result) => {
-  const { sequenceStart, sequenceEnd } = commandResult(result);
-  return { start: sequenceStart, end: sequenceEnd };
+const decodeSequence: Decode<Sequence> = (result, { context }) => {
+  const { sequenceStart: start, sequenceEnd: end } = commandResult(result);
+  const { step = 1 } = context as CommandBody;
+  if (end - start >= step) return { start, end };
+  // Below EXHAUSTED_SEQUENCES_LEVEL, a store answers with what is left.
+  throw new RheaError("SEQUENCE_EXHAUSTED", `getSequence: ${step} numbers asked for, but the sequence has run out`);
 };
 const decodeValue: Decode<Buffer | undefined> = (result) => {
   const { value } = readResult(result);
@@ -106,19 +109,14 @@ export interface SingleKeyCalls {
   getAndPut(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;
   /**
    * Writes `update` if the value equals `expect`; returns whether it did. `expect` undefined: only if the key is
-   * absent. `update` undefined: delete. Without `ttlMs` the key keeps its expiry.
+   * absent. Without `ttlMs` the key keeps its expiry. To delete instead, use `atomic().check(key, expect).delete(key)`.
    */
-  compareAndPut(
-    key: Key,
-    expect: Value | undefined,
-    update: Value | undefined,
-    options?: WriteOptions,
-  ): Promise<boolean>;
+  compareAndPut(key: Key, expect: Value | undefined, update: Value, options?: WriteOptions): Promise<boolean>;
   /** Deletes the key; fine if it is absent. With `version`, rejects with CONDITION_FAILED unless the key has it. */
   delete(key: Key, options?: CallOptions & Partial<VersionCondition>): Promise<void>;
   /**
    * Takes `step` (1 to 2^53-1, default 1) numbers: [start, end), rising over all clients. Sequences have a namespace of
-   * their own and saturate at 2^53-1 instead of wrapping: then the block is shorter than asked for, in the end empty.
+   * their own, and end at 2^53-1. Rejects with SEQUENCE_EXHAUSTED if fewer numbers are left.
    */
   getSequence(key: Key, step?: number, options?: CallOptions): Promise<Sequence>;
   /** Returns the next number that {@link SingleKeyCalls.getSequence} would give, without taking it. */
@@ -197,8 +195,10 @@ function createWrite(ctx: CallContext, priority: "normal" | "sheddable"): Write 
   return (key, input, decode, options) =>
     new Promise((resolve, reject) => {
       const { name, kind, value, expect, step } = input;
-      if (value === undefined && "value" in input && kind !== CommandKind.CMD_COMPARE_AND_PUT) {
-        const why = `${name}: no value given; use "" for an empty one; delete removes a key`;
+      if (value === undefined && "value" in input) {
+        const deletion =
+          kind === CommandKind.CMD_COMPARE_AND_PUT ? "atomic().check(key, expect).delete(key)" : "delete";
+        const why = `${name}: no value given; use "" for an empty one; ${deletion} removes a key`;
         throw new RheaError("INVALID_ARGUMENT", why);
       }
       const bytes = encodeKey(key);

@@ -17,7 +17,7 @@ export interface RecoveryOptions {
   /** Added to sequences. Default: 10,000 per second since the last surviving write, plus 5 minutes. */
   readonly sequenceMargin?: number | undefined;
   /** A plan that was approved. If more would be reset or rebuilt by now, the call rejects with OPERATION_REFUSED. */
-  readonly confirmed?: RecoveryPlan | undefined;
+  readonly confirmed?: RecoveryPlan;
 }
 
 /** A store as a recovery finds it. */

@@ -76,7 +76,8 @@ export class ResponseHandler {
   /** Handles an attempt whose connection ended before the response. */
   onLost(operation: Operation, error: RheaError, wasSent: boolean, from: StoreConnection): void {
     if (operation.state === "done") return;
-    if (wasSent && operation.isWrite && isAmbiguous(error.code)) operation.maybeApplied = true;
+    // Whatever ends a stream, it proves nothing about what a store that had accepted it has read.
+    if (wasSent && operation.isWrite && (from.wasAccepted || isAmbiguous(error.code))) operation.maybeApplied = true;
     // The store does not support the stream's protocol, so a retry cannot help.
     if (error.code === "VERSION_UNSUPPORTED") this.#deps.reject(operation, error);
     else this.onFailure(operation, error, from);

@@ -120,6 +120,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   slowCause = "";
   /** Until then it is not dialled again. */
   reconnectAtMs = 0;
+  /** Whether the store has accepted the latest stream's hello, and so may have read operations from it. */
+  wasAccepted = false;
   /**
    * Until then even leader hints to this store are ignored: it was unresponsive, and another try costs a whole attempt.
    */
@@ -431,6 +433,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     const stream: RpcStream<KvResponses, KvRequestsInit> = this.#channel.stream(KvMethods.Operations);
     this.#stream = stream;
     this.#openedMs = this.#options.clock.monotonicMs();
+    this.wasAccepted = false;
     this.stats.streams++;
     stream.listen({
       onMessage: (message) => {
@@ -497,6 +500,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
       return false;
     }
     this.roundTrip.end(this.lastReceivedMs);
+    this.wasAccepted = true;
     this.#reconnects = 0;
     this.suspectUntilMs = 0;
     this.unresponsiveUntilMs = 0;

@@ -1,6 +1,8 @@
 /** A watch that delivers whole transactions, as batches or as single events. */
 import { RheaError } from "@rhea/common";
+import type { KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
+import { BatchProgress } from "./batch-progress.js";
 import { BatchReader, type Batch } from "./batch-reader.js";
 import { eventOf, isEvent, type WatchEvent } from "./events.js";
 import { encodePosition, type Position } from "./position.js";
@@ -10,12 +12,10 @@ import type { WatchPlan } from "./watch-options.js";
 import type { Watch } from "./watch.js";
 
 /**
- * A watch with `atomic: true`. Each transaction's events are adjacent. Iterate either over the watch or over its
- * batches. The loop can also throw BATCH_TOO_LARGE.
+ * A watch, unless it has `atomic: false`. Each transaction's events are adjacent. Iterate either over the watch or over
+ * its batches. The loop can also throw BATCH_TOO_LARGE.
  */
 export interface AtomicWatch extends Watch {
-  /** The end of the last batch that was delivered completely. Resuming repeats a partly delivered batch. */
-  readonly position: string;
   /** Each batch has one or more whole transactions, and leads to a state that the keys had at one instant. */
   batches(): AsyncIterable<WatchEvent[]>;
 }
@@ -24,9 +24,12 @@ export class RunningAtomicWatch implements AtomicWatch {
   readonly #clusterId: number;
   readonly #retries: Retries;
   readonly #signal: AbortSignal | undefined;
+  readonly #resumesBatches: boolean;
   readonly #reader: BatchReader;
-  readonly #events = this.#deliver((events) => events);
-  readonly #batches = this.#deliver((events) => [events]);
+  readonly #events = this.#deliver((batch, changes) => this.#singly(batch, changes));
+  readonly #batches = this.#deliver((batch, changes) => this.#together(batch, changes));
+  /** Of the batch whose events are being delivered one by one. */
+  #progress: BatchProgress | undefined;
   /** The generator being iterated: either events or batches. */
   #inUse: AsyncGenerator | undefined;
   #ending: RheaError | "closed" | undefined;
@@ -36,13 +39,14 @@ export class RunningAtomicWatch implements AtomicWatch {
     this.#clusterId = ctx.cluster.clusterId;
     this.#retries = retries;
     this.#signal = plan.signal;
+    this.#resumesBatches = plan.resumesBatches;
     const onProgress = (): void => plan.onProgress?.(this.position);
     this.#reader = new BatchReader(ctx, retries, { ...plan, onProgress }, position);
     plan.signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
   get position(): string {
-    return encodePosition(this.#reader.position, this.#clusterId);
+    return encodePosition(this.#progress?.position ?? this.#reader.position, this.#clusterId);
   }
 
   get isStale(): boolean {
@@ -81,22 +85,13 @@ export class RunningAtomicWatch implements AtomicWatch {
     };
   }
 
-  async *#deliver<T>(itemsOf: (events: WatchEvent[]) => T[]): AsyncGenerator<T, void, undefined> {
+  async *#deliver<T>(itemsOf: (batch: Batch, changes: KeyChange[]) => Iterable<T>): AsyncGenerator<T, void, undefined> {
     try {
       for (;;) {
         const batch = await this.#reader.next();
-        const events = this.#eventsOf(batch);
-        if (events.length === 0) {
-          this.#reader.commit(batch);
-          continue;
-        }
-        const items = itemsOf(events);
-        for (const [at, item] of items.entries()) {
-          if (this.#ending !== undefined) break;
-          // Commit before the last yield, so that a position saved while handling that item covers the batch.
-          if (at === items.length - 1) this.#reader.commit(batch);
-          yield item;
-        }
+        const changes = inTransactionOrder(batch.logs).filter(isEvent);
+        if (changes.length === 0) this.#reader.commit(batch);
+        else if (this.#ending === undefined) yield* itemsOf(batch, changes);
       }
     } catch (error) {
       if (this.#ending !== "closed") throw error;
@@ -105,9 +100,21 @@ export class RunningAtomicWatch implements AtomicWatch {
     }
   }
 
-  #eventsOf({ logs }: Batch): WatchEvent[] {
-    return inTransactionOrder(logs)
-      .filter(isEvent)
-      .map((change) => eventOf(change, this.#clusterId));
+  #together(batch: Batch, changes: KeyChange[]): WatchEvent[][] {
+    this.#reader.commit(batch);
+    return [changes.map((change) => eventOf(change, this.#clusterId))];
+  }
+
+  /** Moves the position before each yield, so that one saved while handling an event covers it. */
+  *#singly(batch: Batch, changes: KeyChange[]): Generator<WatchEvent, void, undefined> {
+    for (const change of changes) {
+      if (this.#ending !== undefined) return;
+      if (change === changes.at(-1)) {
+        this.#progress = undefined;
+        this.#reader.commit(batch);
+      } else if (!this.#resumesBatches)
+        (this.#progress ??= new BatchProgress(this.#reader.position, batch)).add(change);
+      yield eventOf(change, this.#clusterId);
+    }
   }
 }

@@ -24,6 +24,8 @@ const CHANGE_OVERHEAD_BYTES = 512;
 export interface Batch {
   /** The changes of disjoint ranges, each oldest first. There is at least one change. */
   readonly logs: readonly (readonly KeyChange[])[];
+  /** The range of each log, within one part of `end`. */
+  readonly ranges: readonly Range[];
   readonly end: Position;
   /** With `isByPage`: the region has further changes already. */
   readonly more?: boolean;
@@ -131,7 +133,7 @@ export class BatchReader {
         if (this.#options.isByPage === true || (page.isConsistent && this.#position.length === 1)) {
           const end = [...this.#position];
           advance(end, { ...poll, from: page.next });
-          return { logs: [page.changes], end, more: page.more };
+          return { logs: [page.changes], ranges: [poll], end, more: page.more };
         }
         hasChanges = true;
       }
@@ -215,6 +217,7 @@ export class BatchReader {
     const pageBytes = pageBytesFor(unread.length);
     return {
       logs: await Promise.all(unread.map(({ part, untilStep }) => this.#read(part, untilStep, pageBytes))),
+      ranges: unread.map(({ part }) => part),
       end,
     };
   }
@@ -267,7 +270,7 @@ export class BatchReader {
     const { maxBatchBytes } = this.#options;
     this.#batchBytes += sizeOf(change);
     if (this.#batchBytes <= maxBatchBytes) return;
-    const advice = "resume with a higher limit or without atomic, or read the keys again";
+    const advice = "resume with a higher limit or with atomic set to false, or read the keys again";
     throw new RheaError(
       "BATCH_TOO_LARGE",
       `watch: the pending changes exceed maxBatchBytes (${maxBatchBytes}): ${advice}`,

@@ -11,18 +11,18 @@ import { RunningWatch, type Watch } from "./watch.js";
 
 /** The watching call of the client. */
 export interface WatchCalls {
-  /** Starts a watch that delivers whole transactions.  */
-  watch(options: WatchOptions & { readonly atomic: true }): Promise<AtomicWatch>;
   /**
    * Resolves when the watch has begun: it reports every change that is made from then on, or from `from` on, exactly
    * once and in order for each key. Locks and sequences are not reported. Rejects with `CompactedError` when
    * `from` is too old.
    */
+  watch(options: WatchOptions & { readonly atomic?: true | undefined }): Promise<AtomicWatch>;
+  /** With `atomic: false`, there are no batches, and no order between regions. */
   watch(options: WatchOptions): Promise<Watch>;
 }
 
 export function createWatchCalls(ctx: CallContext, retrying: RetryDependencies): WatchCalls {
-  function watch(options: WatchOptions & { readonly atomic: true }): Promise<AtomicWatch>;
+  function watch(options: WatchOptions & { readonly atomic?: true | undefined }): Promise<AtomicWatch>;
   function watch(options: WatchOptions): Promise<Watch>;
   async function watch(options: WatchOptions): Promise<Watch> {
     const plan = planWatch(options);

@@ -24,11 +24,15 @@ export interface WatchOptions extends CallOptions, StalenessOptions {
    * that too.
    */
   readonly previous?: boolean | undefined;
-  /** Default false. True: delivers whole transactions, also across regions. */
+  /**
+   * By default, changes come in batches of whole transactions, each of which leads to a state that the keys had.
+   * True: `position` also stays at such states, so resuming repeats a batch whose events were delivered in part.
+   * False: each region's changes come as they happen, so they can overtake earlier ones of another region.
+   */
   readonly atomic?: boolean | undefined;
   /**
-   * With `atomic`: the limit on one batch, counting keys, values and 512 bytes per event. At least 1 MiB; default 256
-   * MiB.
+   * Unless `atomic` is false: the limit on one batch, counting keys, values and 512 bytes per event. At least 1 MiB;
+   * default 256 MiB.
    */
   readonly maxBatchBytes?: number | undefined;
   /**
@@ -46,6 +50,10 @@ export interface WatchPlan extends StalenessOptions {
   readonly from: { readonly position: Position; readonly clusterId: number } | undefined;
   readonly withPrevious: boolean;
   readonly isAtomic: boolean;
+  /** Whether the position moves only at the end of a batch. */
+  readonly resumesBatches: boolean;
+  /** Every change of a single key leads to a state that it had, so its batches need no cuts. */
+  readonly isByPage: boolean;
   readonly maxBatchBytes: number;
   readonly onProgress: ((position: string) => void) | undefined;
   readonly progressMs: number;
@@ -93,6 +101,8 @@ export function planWatch(options: WatchOptions | undefined): WatchPlan {
     range,
     from,
     withPrevious: previous,
+    resumesBatches: options?.atomic === true,
+    isByPage: range.end === keyAfter(range.start),
     onProgress,
     progressMs,
     onStale,
@@ -102,9 +112,9 @@ export function planWatch(options: WatchOptions | undefined): WatchPlan {
   };
 }
 
-function batching({ atomic = false, maxBatchBytes }: WatchOptions): Pick<WatchPlan, "isAtomic" | "maxBatchBytes"> {
+function batching({ atomic = true, maxBatchBytes }: WatchOptions): Pick<WatchPlan, "isAtomic" | "maxBatchBytes"> {
   if (typeof atomic !== "boolean") throw invalid("atomic must be true or false");
-  if (!atomic && maxBatchBytes !== undefined) throw invalid("maxBatchBytes needs atomic: true");
+  if (!atomic && maxBatchBytes !== undefined) throw invalid("maxBatchBytes has no effect with atomic: false");
   return {
     isAtomic: atomic,
     maxBatchBytes: integerOption(maxBatchBytes, "maxBatchBytes", 256 << 20, 1 << 20, Number.MAX_SAFE_INTEGER),

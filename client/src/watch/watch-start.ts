@@ -41,7 +41,7 @@ export async function startWatch(
     signal?.throwIfAborted();
     if (pages.some(({ oldest }) => oldest !== undefined))
       throw new CompactedError(encodePosition(position, cluster.clusterId));
-    if (!plan.isAtomic || plan.from !== undefined) return { requests, pages, position };
+    if (!plan.isAtomic || plan.isByPage || plan.from !== undefined) return { requests, pages, position };
     // The first pages are of different instants.
     const leftMs = Math.max(1, Math.ceil(deadlineMs - clock.monotonicMs()));
     const cut = await currentPosition(ctx, plan.range, { timeoutMs: leftMs, signal });

@@ -36,7 +36,7 @@ export class WatchStreams {
     try {
       if (++this.#open > MAX_STREAMS)
         throw new RheaError("SERVER_BUSY", `${MAX_STREAMS} windows are already watching: stop one of them`);
-      const watch = await (await this.#client()).watch({ prefix: parseKey(prefix), signal });
+      const watch = await (await this.#client()).watch({ prefix: parseKey(prefix), signal, atomic: false });
       send({ changes, total });
       for await (const { kind, key, value } of watch) {
         const preview = value === undefined ? "" : previewOf(value, PREVIEW_BYTES);

@@ -88,7 +88,7 @@ describe("first minutes", () => {
       "--pd",
       demo().pdAddress,
       "--timeout",
-      "3000",
+      "3s",
       "get",
       "greeting",
     ]);

@@ -7,7 +7,7 @@ import { checksum, conditionOf, note, startLoad, timed, useLane, type KubeObject
 describe("a placement driver that lost all of its volumes", () => {
   const lane = useLane({ operator: true });
   const demo = () => lane.rheaCluster("demo");
-  const plugin = (...args: readonly string[]) => lane.plugin(["--timeout", "20000", ...args]);
+  const plugin = (...args: readonly string[]) => lane.plugin(["--timeout", "20s", ...args]);
   const range = { start: "data/", end: "data0" };
   let before: Awaited<ReturnType<typeof checksum>>;
 

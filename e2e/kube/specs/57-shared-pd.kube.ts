@@ -13,7 +13,7 @@ describe("clusters that share a placement driver", () => {
   };
   const guest = { ...small, pd: { cluster: "host" } };
   const plugin = async (...args: readonly string[]) => {
-    const { code, out, err } = await lane.plugin(["--timeout", "30000", ...args]);
+    const { code, out, err } = await lane.plugin(["--timeout", "30s", ...args]);
     assert.equal(code, 0, out + err);
     return out;
   };

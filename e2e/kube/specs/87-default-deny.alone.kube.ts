@@ -64,7 +64,7 @@ describe("namespaces that deny all traffic by default", function () {
   const setPolicy = (networkPolicy: object) => lane.patch("RheaCluster", "demo", { spec: { networkPolicy } });
 
   async function plugin(...args: string[]): Promise<string> {
-    const { code, out, err } = await lane.plugin(["--timeout", "30000", ...args]);
+    const { code, out, err } = await lane.plugin(["--timeout", "30s", ...args]);
     assert.equal(code, 0, out + err);
     return out.trim();
   }

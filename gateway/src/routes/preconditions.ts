@@ -102,6 +102,8 @@ async function writeOnce<T>(
  */
 export function writeConditionally<T>(call: Call, timeoutMs: number, write: Write<T>): Promise<T> {
   const { match, noneMatch } = preconditionsOf(call.headers);
+  if (noneMatch !== "*" && noneMatch?.includes("") === true)
+    throw invalid("If-None-Match has an empty ETag, which would let the write replace any version");
   if (match === undefined && noneMatch === undefined) return write(call.once);
   if (match === undefined && noneMatch === "*") return write({ ...call.once, version: null });
   const only = noneMatch === undefined && match !== "*" && match?.length === 1 ? match[0] : undefined;
@@ -109,7 +111,8 @@ export function writeConditionally<T>(call: Call, timeoutMs: number, write: Writ
   // The client refuses a tag that is not a version, but in HTTP it simply does not match.
   const ifVersion = (version: string, otherwise: () => Promise<T>): Promise<T> =>
     write({ ...call.once, version }).catch((error: unknown) => {
-      if (RheaError.from(error).code === "INVALID_ARGUMENT") return otherwise();
+      const { code, details } = RheaError.from(error);
+      if (code === "INVALID_ARGUMENT" && details.maybeApplied !== true) return otherwise();
       throw error;
     });
   if (isSessionWrite(idempotencyKey)) {

@@ -6,6 +6,14 @@ const puts = (value: string, ...keys: string[]) => ({ puts: keys.map((key) => ({
 describe("the HTTP API @slow", function () {
   const start = useGateways(this);
 
+  it("refuses to take more numbers than a sequence has left", async () => {
+    const api = await start();
+    const take = (step: number) => api.send(`POST /v1/sequences/last?step=${step}`);
+    assert.equal((await take(Number.MAX_SAFE_INTEGER - 1)).status, 200);
+    const { status, json } = await take(2);
+    assert.deepEqual([status, json.code, json.maybeApplied], [409, "SEQUENCE_EXHAUSTED", false]);
+  });
+
   it("stores a body as it is whatever its Content-Type, and never serves it as HTML", async () => {
     const api = await start();
     const value = Buffer.from("<html>a=b+%\xff", "latin1");

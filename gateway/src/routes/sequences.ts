@@ -27,7 +27,10 @@ export const SEQUENCE_ROUTES = [
       ),
       ...KEY_QUERY,
     },
-    responses: { 200: { description: "No other caller gets these numbers.", body: BLOCK } },
+    responses: {
+      200: { description: "No other caller gets these numbers.", body: BLOCK },
+      409: { description: "The sequence has fewer numbers left." },
+    },
     handle: ({ kv, key, query, once, traceparent }) => kv.getSequence(key, query.step, { ...once, traceparent }),
   }),
   defineRoute({

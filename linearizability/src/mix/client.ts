@@ -28,19 +28,12 @@ interface Acquirer {
   readOwner(): Promise<Owner | undefined>;
 }
 
-interface Comparison {
-  readonly key: string;
-  readonly expect: string | undefined;
-  readonly update: string | undefined;
-}
-
 export interface MixClient extends RegisterCalls {
   multiGet(keys: readonly string[], options: ReadOptions): Promise<(Bytes | undefined)[]>;
   scan(range: Range): Promise<Entry[]>;
   reverseScan(range: Range): Promise<Entry[]>;
   iterator(range: Range & { readonly bufSize: number }): AsyncIterable<Entry>;
   putAll(entries: readonly { readonly key: string; readonly value: string }[], options: WriteOptions): Promise<void>;
-  compareAndPutAll(entries: readonly Comparison[], options: WriteOptions): Promise<boolean>;
   execute(call: { name: string; version: number; keys: readonly string[]; args: string }): Promise<string | undefined>;
   invoke(call: { name: string; key: string; args: string }): Promise<void>;
   deleteAll(keys: readonly string[]): Promise<void>;

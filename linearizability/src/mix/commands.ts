@@ -2,7 +2,13 @@
  * The random workload's commands on values and sequences. Each pairs a client call with the per-key operations that the
  * linearizability check sees.
  */
-import { runRegisterOp, type ReadOptions, type RegisterOp, type RegisterResult } from "../models/register.js";
+import {
+  comparisonOf,
+  runRegisterOp,
+  type ReadOptions,
+  type RegisterOp,
+  type RegisterResult,
+} from "../models/register.js";
 import type { SequenceOp } from "../models/sequence.js";
 import type { Entry, MixClient, Range } from "./client.js";
 
@@ -119,11 +125,7 @@ export const VALUE_COMMANDS = {
   },
   compareAndPutAll(args) {
     const ops = args.keys.map((key) => comparison(args, key));
-    const entries = ops.map(({ key, expected, value }) => ({
-      key,
-      expect: expected ?? undefined,
-      update: value ?? undefined,
-    }));
+    const entries = ops.map(({ key, expected, value }) => comparisonOf(key, expected ?? undefined, value ?? undefined));
     return {
       ops,
       async run(client) {

@@ -141,12 +141,19 @@ export interface RegisterCalls {
   delete(key: string): Promise<void>;
   getAndPut(key: string, value: string, options?: WriteOptions): Promise<Bytes | undefined>;
   putIfAbsent(key: string, value: string, options?: WriteOptions): Promise<Bytes | undefined>;
-  compareAndPut(
-    key: string,
-    expect: string | undefined,
-    update: string | undefined,
-    options?: WriteOptions,
-  ): Promise<boolean>;
+  compareAndPut(key: string, expect: string | undefined, update: string, options?: WriteOptions): Promise<boolean>;
+  compareAndPutAll(entries: readonly Comparison[], options?: WriteOptions): Promise<boolean>;
+}
+
+/** An entry of `compareAndPutAll`. */
+export type Comparison = { readonly key: string; readonly expect: string | undefined } & (
+  | { readonly update: string }
+  | { readonly delete: true }
+);
+
+/** Undefined stands for an absent key, before and after. */
+export function comparisonOf(key: string, expect: string | undefined, update: string | undefined): Comparison {
+  return update === undefined ? { key, expect, delete: true } : { key, expect, update };
 }
 
 function falseIfNotFound(error: unknown): false {
@@ -185,7 +192,8 @@ export async function runRegisterOp(
     case "putIfAbsent":
       return (await client.putIfAbsent(op.key, op.value, writing))?.toString() ?? null;
     case "cas":
-      return client.compareAndPut(op.key, op.expected ?? undefined, op.value ?? undefined, writing);
+      if (op.value !== null) return client.compareAndPut(op.key, op.expected ?? undefined, op.value, writing);
+      return client.compareAndPutAll([comparisonOf(op.key, op.expected ?? undefined, undefined)]);
     case "expire":
       throw new InvariantError(`history: ${op.key} cannot be told to expire`);
   }

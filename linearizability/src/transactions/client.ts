@@ -4,7 +4,7 @@
  */
 import type { KeyRange } from "@rhea/common";
 import type { Entry, MixClient } from "../mix/client.js";
-import type { Bytes } from "../models/register.js";
+import { comparisonOf, type Bytes, type Comparison } from "../models/register.js";
 
 interface Builder {
   check(key: string, value: string | { readonly version: string | null } | undefined): Builder;
@@ -60,6 +60,9 @@ export interface Update {
   /** If set, it is checked instead of `expect`. */
   readonly version?: string | null | undefined;
 }
+
+export const comparisonsOf = (updates: readonly Update[]): Comparison[] =>
+  updates.map(({ key, expect, update }) => comparisonOf(key, expect, update));
 
 /** Runs one transaction. Returns the values of `gets`, or undefined if a check failed. */
 export async function commit(

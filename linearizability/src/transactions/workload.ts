@@ -9,7 +9,7 @@
 import { RheaError, isInRange, type Clock, type KeyRange } from "@rhea/common";
 import { createHistory, type History } from "../record.js";
 import { checkBank } from "./bank.js";
-import { commit, type Cache, type TransactionClient, type Values } from "./client.js";
+import { commit, comparisonsOf, type Cache, type TransactionClient, type Values } from "./client.js";
 import { checkListAppend, type ListResult, type Lists, type ListTransaction } from "./list-append.js";
 import { observeScan, observeSnapshot, rowsOf, type Observation } from "./range-reads.js";
 
@@ -370,7 +370,7 @@ export class TransactionWorkload {
           return { key, expect, update, ...(entries && { version: entries[i]?.version }) };
         });
         if (usesBuilder) return commit(caller.client, updates, gets);
-        return (await caller.client.compareAndPutAll(updates, {})) ? [] : undefined;
+        return (await caller.client.compareAndPutAll(comparisonsOf(updates), {})) ? [] : undefined;
       },
     );
     // The response can precede the writes in other regions, so a read right after it is the most likely to be stale.
@@ -429,7 +429,9 @@ export class TransactionWorkload {
       const balance = Number(before[i] ?? 0) + (i === 0 ? -amount : amount);
       return { key, expect: before[i], update: balance === 0 ? undefined : String(balance) };
     });
-    return usesBuilder ? (await commit(client, updates, [])) !== undefined : client.compareAndPutAll(updates, {});
+    return usesBuilder
+      ? (await commit(client, updates, [])) !== undefined
+      : client.compareAndPutAll(comparisonsOf(updates), {});
   }
 
   /**

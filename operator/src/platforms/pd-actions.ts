@@ -1,5 +1,5 @@
 /** Executes the plan's actions that are calls to the placement driver (PD), for both platforms. All are idempotent. */
-import type { Admin } from "@rhea/client";
+import { withAllKeys, type Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import type { Action } from "../plan/index.js";
 
@@ -58,6 +58,6 @@ export function executeOnPd(pd: Admin, action: PdAction): Promise<unknown> {
     case "reportDiskLost":
       return pd.reportDiskLost(action.storeId, { ...OPERATOR, reason: action.reason });
     case "setClusterConfig":
-      return pd.setClusterConfig(action.config);
+      return pd.setClusterConfig(withAllKeys(action.config));
   }
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import {
   AnnounceStoreRequest,
-  ClusterConfig,
   RebuildRecordsRequest,
+  SetClusterConfigRequest,
   type RebuildRecordsRequestInit,
 } from "@rhea/proto";
 import { header, operationRequest, overWire, storeRequest } from "../testing/requests.js";
@@ -291,7 +291,7 @@ describe("PD that lost its records", () => {
     const { sim } = await VirtualCluster.settled(5, 4);
     await setClusterConfig(
       sim.leading,
-      { header, config: overWire(ClusterConfig, { replicas: 5 }), restoreEpoch: 0 },
+      overWire(SetClusterConfigRequest, { header, config: { replicas: 5 } }),
       undefined,
       0,
     );

@@ -3,11 +3,13 @@ import { RheaError, type Caller } from "@rhea/common";
 import {
   MAX_AUTOMATIC_REVOCATIONS,
   QUOTAS_LEVEL,
+  emptyPrefixProblem,
   needsQuotasLevel,
   quotasLevelError,
   type ChangeUserRequest,
   type ChangeUserResponseInit,
   type GetUsageResponseInit,
+  type SetClusterConfigRequest,
   type User,
 } from "@rhea/proto";
 import type { Coordinator } from "./coordinator.js";
@@ -15,7 +17,7 @@ import type { Coordinator } from "./coordinator.js";
 /** Adds, replaces or removes one user. Unlike SetClusterConfig, it cannot undo another caller's change. */
 export async function changeUser(
   coordinator: Coordinator,
-  { put, remove }: ChangeUserRequest,
+  { put, remove, allKeys }: ChangeUserRequest,
   wallMs: number,
 ): Promise<ChangeUserResponseInit> {
   const { config, cluster } = coordinator;
@@ -25,6 +27,8 @@ export async function changeUser(
     const advice = "declare the user in a RheaUser, or in spec.users of the RheaCluster";
     throw new RheaError("OPERATION_REFUSED", `the operator manages this cluster, and would undo the change: ${advice}`);
   }
+  const problem = emptyPrefixProblem(put === null ? [] : [put], allKeys);
+  if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `ChangeUser: ${problem}`);
   const name = put?.name ?? remove;
   await config.change((earlier) => {
     const before = earlier.users?.list ?? [];
@@ -36,6 +40,21 @@ export async function changeUser(
     return { users: { list }, revocations: isRevoked ? { list: [revocation] } : null };
   });
   return {};
+}
+
+/**
+ * Throws INVALID_ARGUMENT if an unset field would grant all keys or remove all users. The operator confirms nothing:
+ * its list is that of a validated spec, and one of the previous release must still be able to end an access. Without
+ * TLS there is no caller, and users have no effect.
+ */
+export function requireExplicitUsers(request: SetClusterConfigRequest, caller: Caller | undefined): void {
+  const users = request.config?.users?.list;
+  if (users === undefined || caller === undefined || caller.role === "operator") return;
+  const problem =
+    users.length === 0 && !request.noUsers
+      ? "the list of users is empty, which removes all users only with no_users"
+      : emptyPrefixProblem(users, request.allKeys);
+  if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `cluster config: ${problem}`);
 }
 
 /** Throws VERSION_UNSUPPORTED if a member or store of the previous release could not keep the list. */

@@ -19,6 +19,7 @@ const KNOWN_FIELDS = [
   { below: 10, command: 20, inner: Infinity },
   { below: 12, command: 25, inner: Infinity },
   { below: 13, command: 40, inner: Infinity },
+  { below: 14, command: 42, inner: Infinity },
 ] as const;
 type KnownFields = (typeof KNOWN_FIELDS)[number];
 /** `Command.txn`, which has more fields at level 8 than the other messages. */

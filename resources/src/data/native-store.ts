@@ -20,7 +20,7 @@ export function nativeStore(client: RheaClient): DataStore {
         else transaction.put(key, value, { ttlMs: Infinity });
       return (await transaction.commit()).ok;
     },
-    watch: async (prefix, signal) => changedKeys(await client.watch({ prefix, signal })),
+    watch: async (prefix, signal) => changedKeys(await client.watch({ prefix, signal, atomic: false })),
     close: () => client.close(),
   };
 }

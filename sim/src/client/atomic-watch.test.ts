@@ -44,6 +44,28 @@ describe("an atomic watch @slow", () => {
     assert.throws(() => first.batches()[Symbol.asyncIterator](), /not both/);
   });
 
+  it("is the default, so that no batch has a write without an earlier one of another region", async () => {
+    const { client, run, batch } = await start(["m"]);
+    const all = await run(client.watch({ prefix: "" }));
+    for (const value of ["1", "2"]) for (const key of ["z", "a"]) await run(client.put(key, value));
+    assert.deepEqual((await batch(all)).split(" ").sort(), ["a1", "a2", "z1", "z2"]);
+  });
+
+  it("resumes after each single event by default", async () => {
+    const { client, run, write, next } = await start(["m"]);
+    let watch = await run(client.watch({ prefix: "" }));
+    await write(1);
+    await run(client.put("b", "2"));
+    await write(3);
+    const seen: string[] = [];
+    for (let left = 5; left > 0; left--) {
+      seen.push(show(await next(watch)));
+      watch.close();
+      watch = await run(client.watch({ from: watch.position }));
+    }
+    assert.deepEqual(seen.sort(), ["a1", "a3", "b2", "z1", "z3"]);
+  });
+
   it("needs one request per batch in one region", async () => {
     const { proxy, watch, write, batch } = await start();
     const all = await watch();

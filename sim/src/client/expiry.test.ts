@@ -117,7 +117,7 @@ describe("compareAndPutAll", () => {
     await stores.write(["a", "b"]);
     const move = (expect: string) =>
       client.compareAndPutAll([
-        { key: "a", expect: "v", update: undefined },
+        { key: "a", expect: "v", delete: true },
         { key: "b", expect, update: "" },
       ]);
     assert.deepEqual([await run(move("other")), await stores.data()], [false, { a: "v", b: "v" }]);

@@ -118,7 +118,7 @@ describe("compareAndPutAll", () => {
     const { client, time } = await makeSimulation();
     const entry = { key: "a", update: "1", ttlMs: 500 };
     await assert.rejects(client.compareAndPutAll([entry, { key: "b", update: "1" }]), /differ in ttlMs/);
-    await time.finish(client.compareAndPutAll([entry, { key: "b", update: undefined }]));
+    await time.finish(client.compareAndPutAll([entry, { key: "b", delete: true }]));
     assert.equal(await time.finish(client.ttl("a")), 500);
   });
 });

@@ -65,7 +65,9 @@ describe("a client after merges", function () {
   it("watches the merged region with one request, and misses nothing @slow", async () => {
     const { cluster, client, finish, mergeAll } = await start();
     let marks = 0;
-    const watch = await finish(client.watch({ prefix: "", progressMs: 1_000, onProgress: () => marks++ }));
+    const watch = await finish(
+      client.watch({ prefix: "", atomic: false, progressMs: 1_000, onProgress: () => marks++ }),
+    );
     const keys: string[] = [];
     const loop = (async () => {
       for await (const { key } of watch) if (keys.push(String(key)) === 6) break;

@@ -392,6 +392,18 @@ describe("sender", () => {
       assert.equal((await time.finish(write, 100)).code, "VERSION_UNSUPPORTED");
     });
 
+    it("does not take the end of an accepted stream for proof that a write was not applied", async () => {
+      for (const code of ["VERSION_UNSUPPORTED", "CLUSTER_MISMATCH"] as const) {
+        const { client, proxy, time } = await makeWarmSimulation();
+        proxy.intercept = () => "apply-and-drop";
+        const write = rejection(client.put("a", "1"));
+        await time.settle();
+        proxy.intercept = () => wireError("PERMISSION_DENIED");
+        proxy.endStreams(new RheaError(code, "scripted"));
+        assert.equal((await time.finish(write)).details.maybeApplied, true, code);
+      }
+    });
+
     it("never repeats a caller's error", async () => {
       const { client, proxy, time } = await makeSimulation();
       proxy.intercept = () => wireError("INVALID_ARGUMENT");

@@ -47,7 +47,7 @@ describe("a watch", () => {
       [() => client.putIfAbsent("a/0", "no")],
       [() => client.merge("a/0", "2"), "put a/0=1,2 was 1"],
       [() => client.getAndPut("a/1", ""), "put a/1="],
-      [() => client.compareAndPut("a/1", "", undefined), "delete a/1 was "],
+      [() => client.compareAndPutAll([{ key: "a/1", expect: "", delete: true }]), "delete a/1 was "],
       [() => client.delete("a/1")],
       [() => client.getSequence("a/0", 1)],
       [() => client.lock("a/0", { leaseMs: 1_000 }).tryLock()],
@@ -163,7 +163,7 @@ describe("a watch", () => {
 
   it("is cut with the oldest position when it falls behind the changelog, which spares a quiet region @slow", async () => {
     const { client, run, watch, take, next, time } = await start(["m"], {}, 3, { limits: { changelogBytes: 1 << 20 } });
-    const [slow, quiet] = [await watch({ prefix: "" }), await watch({ prefix: "x" })];
+    const [slow, quiet] = [await watch({ prefix: "", atomic: false }), await watch({ prefix: "x" })];
     quiet.close();
     await run(client.put("x", "1"));
     const keys = numbered("k", 30);
@@ -180,7 +180,7 @@ describe("a watch", () => {
 
   it("can resume for as long as changes are kept, and is told when they are not @slow", async () => {
     const { client, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 60_000 } });
-    const [first, other] = [await watch({ key: "a" }), await watch({ key: "b" })];
+    const [first, other] = [await watch({ key: "a" }), await watch({ key: "b", atomic: false })];
     first.close();
     await run(client.put("a", "1"));
     await time.advance(59_000);
@@ -207,7 +207,7 @@ describe("a watch", () => {
 
   it("is given an oldest position that holds for all its regions", async () => {
     const { client, run, watch, take, next, time } = await start(["m"], {}, 3, { limits: { changelogMs: 1_000 } });
-    const slow = await watch({ prefix: "" });
+    const slow = await watch({ prefix: "", atomic: false });
     for (const value of ["1", "2"]) await run(client.putAll(entries(["a", "x"], value)));
     await time.advance(14_000);
     await take(slow, 2);
@@ -228,7 +228,7 @@ describe("a watch", () => {
 
   it("ends quietly if it is closed while it finds out what it has lost", async () => {
     const { client, stores, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 1_000 } });
-    const slow = await watch({ key: "a" });
+    const slow = await watch({ key: "a", atomic: false });
     for (const value of ["1", "2"]) await run(client.put("a", value));
     await time.advance(14_000);
     await take(slow, 1);

@@ -127,6 +127,7 @@ export class Watcher implements Observation {
         ...(from === undefined || random.chance(0.5) ? this.#target : {}),
         from,
         previous: this.withPrevious,
+        atomic: random.chance(0.5) ? undefined : false,
         progressMs: random.pick([200, 1_000, 2_000]),
         onProgress: () => this.progressCount++,
       });

@@ -137,7 +137,7 @@ export class Writers {
     const call = (change: Change, run: Call) => this.#call([change], ttlMs, run);
     const compare = async (isDelete: boolean): Promise<void> => {
       const found = await this.#read(client, key);
-      if (isDelete) await call(removal(key), () => client.compareAndPut(key, found, undefined));
+      if (isDelete) await call(removal(key), () => client.compareAndPutAll([{ key, expect: found, delete: true }]));
       else
         await call({ ...put, found: found ?? null, isUpdate: true }, () =>
           client.compareAndPut(key, found, value, { ttlMs }),
@@ -171,7 +171,7 @@ export class Writers {
       const entries = changes.map((one) => ({
         key: one.key,
         expect: one.found ?? undefined,
-        update: one.value || undefined,
+        ...(one.value ? { update: one.value } : { delete: true as const }),
       }));
       await this.#call(changes, ttlMs, () => client.compareAndPutAll(entries, { ttlMs }));
     };

@@ -39,7 +39,7 @@ const EXISTENCE_CHECKS: readonly ((client: RheaClient, key: string) => Promise<b
   async (client, key) => (await client.multiGet([key]))[0] !== undefined,
   async (client, key) =>
     (await client.scan({ start: key.slice(0, 3), end: `${key}\0` })).some(({ key: one }) => String(one) === key),
-  async (client, key) => !(await client.compareAndPut(key, undefined, undefined)),
+  async (client, key) => !(await client.compareAndPutAll([{ key, delete: true }])),
 ];
 
 /** A call that fails is a fault's doing; anything else is a bug. */

@@ -3,6 +3,7 @@ import { AdmissionController } from "@rhea/common/admission";
 import {
   Command,
   CommandKind,
+  EXPLICIT_DELETIONS_LEVEL,
   FEATURE_LEVEL,
   KvRequests,
   ReadKind,
@@ -24,8 +25,8 @@ const commands = (count: number, kind: CommandKind) =>
 const deletes = (count: number) => commands(count, CommandKind.CMD_DELETE);
 
 /** A store on which each step of a stream takes at least `stepMs`. */
-async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
-  const subject = await openAtLevel(FEATURE_LEVEL);
+async function openStore({ stepMs = 0, heapLimitBytes = Infinity, level = FEATURE_LEVEL } = {}) {
+  const subject = await openAtLevel(level);
   await put(subject, "large", "x".repeat(MIB));
   const { env, engine } = subject;
   let looks = 0;
@@ -349,4 +350,36 @@ describe("clients' streams", () => {
     await pass(0);
     assert.equal(wire.responses, 2_020);
   });
+});
+
+describe("a command that would delete because a field is unset", () => {
+  const [kind, key, endKey] = [CommandKind.CMD_DELETE_RANGE, bytes("a"), bytes("b")];
+  const implicit = [
+    { kind },
+    { kind, key },
+    { kind, endKey },
+    { kind, openEnd: true },
+    { kind, key, endKey, openEnd: true },
+    { kind: CommandKind.CMD_COMPARE_AND_PUT, key, expect: key },
+  ];
+  const explicit = [
+    { kind, key, endKey },
+    { kind, key, openEnd: true },
+    { kind, openStart: true, openEnd: true },
+  ];
+
+  for (const [level, error] of [
+    [EXPLICIT_DELETIONS_LEVEL, "INVALID_ARGUMENT"],
+    [EXPLICIT_DELETIONS_LEVEL - 1, "none"],
+  ] as const)
+    it(`is ${error !== "none" ? "refused" : "still taken"} at level ${level}, and the explicit forms are taken`, async () => {
+      const { ask, pass } = await openStore({ level });
+      const errors: unknown[] = [];
+      for (const command of [...implicit, ...explicit]) {
+        const { wire } = ask("ada", [{ id: 1, command: Command.encode(command).finish() }]);
+        await pass(100);
+        errors.push(wire.responses === 1 ? "none" : wire.errors[0]);
+      }
+      assert.deepEqual(errors, [...implicit.map(() => error), ...explicit.map(() => "none")]);
+    });
 });

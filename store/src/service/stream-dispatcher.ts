@@ -6,6 +6,7 @@ import { RheaError, SLOW_CALL_MS, asBuffer, type RpcContext } from "@rhea/common
 import type { MemoryBudget } from "@rhea/common/admission";
 import {
   CommandKind,
+  EXPLICIT_DELETIONS_LEVEL,
   NOT_CHECKED,
   ReadKind,
   callsIn,
@@ -20,6 +21,7 @@ import {
 import type { StoreEngineOptions } from "../base/api.js";
 import type { OperationTimes } from "../base/counters.js";
 import type { FlushQueue } from "../base/flush-queue.js";
+import { implicitDeletion } from "../region/commands/checks.js";
 import { isRenewal } from "../region/commands/renew.js";
 import { fencedError } from "../region/epoch-errors.js";
 import { DEADLINE_PASSED } from "../region/reads.js";
@@ -129,6 +131,9 @@ export class StreamDispatcher {
     }
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
+    // Gateways and tools of the previous release send the implicit forms until the upgrade is over.
+    const implicit = this.#store.engine.featureLevel < EXPLICIT_DELETIONS_LEVEL ? undefined : implicitDeletion(command);
+    if (implicit !== undefined) return implicit;
     const isUrgent = isRenewal(command) || command.kind === CommandKind.CMD_UNLOCK;
     const rejection = this.#limits.rejection(length, lateSinceMs, isUrgent);
     if (rejection !== undefined) return rejection;

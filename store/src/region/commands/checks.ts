@@ -30,13 +30,17 @@ export function checkValue(value: Uint8Array | null, kind: string): void {
 
 export function checkEntries(command: Command, kind: string): void {
   if (command.entries.length === 0) throw new RheaError("INVALID_ARGUMENT", `${kind} without entries`);
-  for (const { key, value, remove, ttlMs, ops, revision } of command.entries) {
+  const compares =
+    command.kind === CommandKind.CMD_COMPARE_AND_PUT_ALL || command.kind === CommandKind.CMD_COMPARE_AND_WRITE_ALL;
+  for (const { key, value, expect, remove, ttlMs, ops, revision } of command.entries) {
     checkKey(key);
     checkValue(value, kind);
     if (ttlMs !== 0) throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has a TTL: set it on the command`);
     if (ops !== 0) throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has ops, which need CMD_TRANSACTION`);
     if (revision !== 0)
       throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has a revision, which needs CMD_TRANSACTION`);
+    if (expect !== null && !compares)
+      throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has expect, which needs CMD_COMPARE_AND_PUT_ALL`);
     if (remove && command.kind !== CommandKind.CMD_COMPARE_AND_WRITE_ALL)
       throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has remove, which needs CMD_COMPARE_AND_WRITE_ALL`);
   }
@@ -98,6 +102,21 @@ export function checkRange(start: Uint8Array, end: Uint8Array): void {
   if (end.length > 0 && Buffer.compare(start, end) >= 0) {
     throw new RheaError("INVALID_ARGUMENT", "a range needs start < end; an absent end is the end of the keyspace");
   }
+}
+
+/**
+ * Why a client's command would delete keys only because a field is unset, if it would. Logs of earlier levels hold such
+ * commands, so apply still takes them.
+ */
+export function implicitDeletion({ kind, key, value, endKey, openStart, openEnd }: Command): RheaError | undefined {
+  const refusal = (why: string): RheaError =>
+    new RheaError("INVALID_ARGUMENT", `${why} (release 0.5.0 and earlier send it so: upgrade such a client)`);
+  if (kind === CommandKind.CMD_COMPARE_AND_PUT && value === null)
+    return refusal("compareAndPut without a value: delete with CMD_COMPARE_AND_WRITE_ALL and remove");
+  if (kind !== CommandKind.CMD_DELETE_RANGE) return undefined;
+  if ((key.length === 0) !== openStart) return refusal("a range deletion needs exactly one of key and open_start");
+  if ((endKey.length === 0) !== openEnd) return refusal("a range deletion needs exactly one of end_key and open_end");
+  return undefined;
 }
 
 /** A merged region could not tell one part of such a list from another by their common idempotency key. */

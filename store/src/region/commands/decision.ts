@@ -3,6 +3,7 @@
  */
 import { toLatin1 } from "@rhea/common";
 import {
+  EXHAUSTED_SEQUENCES_LEVEL,
   KEPT_TTLS_LEVEL,
   MIN_LEVEL,
   LIMITS,
@@ -127,10 +128,16 @@ export function append(view: View, key: string, tail: Uint8Array): Decision {
   return { result: { error: { code: "VALUE_TOO_LARGE", message } }, changes: [] };
 }
 
-/** Gives [n, n + step), less at the end of the numbers: a sequence saturates, it never wraps. */
-export function takeSequence(view: View, key: string, step: number, floor = 0): Decision {
-  const start = decodeSequence(view(key), floor);
+/** Gives [n, n + step). A sequence never wraps: at its end it fails, or in an older entry gives what is left. */
+export function takeSequence(view: View, key: string, step: number, context: ApplyContext): Decision {
+  const { sequenceFloor, featureLevel = MIN_LEVEL } = context;
+  const start = decodeSequence(view(key), sequenceFloor);
   const end = Math.min(start + step, Number.MAX_SAFE_INTEGER);
+  if (end - start < step && featureLevel >= EXHAUSTED_SEQUENCES_LEVEL) {
+    // Sessions keep results, so the wording is replicated state.
+    const message = `getSequence: ${step} numbers asked for, but the sequence has ${end - start} left: use another one`;
+    return { result: { error: { code: "SEQUENCE_EXHAUSTED", message } }, changes: [] };
+  }
   const value = encodeSequence(end);
   return { result: { applied: true, sequenceStart: start, sequenceEnd: end }, changes: [{ key, value }] };
 }

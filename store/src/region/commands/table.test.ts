@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { Command, CommandKind, isPackOfPuts, encodeLock, type CommandInit } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  EXHAUSTED_SEQUENCES_LEVEL,
+  MIN_LEVEL,
+  isPackOfPuts,
+  encodeLock,
+  type CommandInit,
+} from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
 
@@ -141,18 +149,23 @@ describe("commands", () => {
     it(name, () => assert.deepEqual(run(state, command), { applied, value, after }));
   }
 
-  it("a sequence saturates and never wraps", () => {
+  it("a sequence that has run out fails, or in an older entry saturates", () => {
     const state: Record<string, string> = {};
-    const take = (step: number) => {
+    const take = (step: number, featureLevel = EXHAUSTED_SEQUENCES_LEVEL) => {
       const view = (at: string): Buffer | undefined => (state[at] === undefined ? undefined : bytes(state[at]));
       const init = { kind: CommandKind.CMD_GET_SEQUENCE, key, step };
-      const { result, changes } = decide(view, Command.decode(Command.encode(init).finish()), MOMENT);
+      const { result, changes } = decide(view, Command.decode(Command.encode(init).finish()), {
+        ...MOMENT,
+        featureLevel,
+      });
       for (const change of changes) state[change.key] = Buffer.from(change.value ?? []).toString("latin1");
-      return [result.sequenceStart, result.sequenceEnd];
+      return result.error?.code ?? [result.sequenceStart, result.sequenceEnd];
     };
     assert.deepEqual(take(Number.MAX_SAFE_INTEGER - 1), [0, Number.MAX_SAFE_INTEGER - 1]);
-    assert.deepEqual(take(10), [Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]);
-    assert.deepEqual(take(10), [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
+    assert.equal(take(2), "SEQUENCE_EXHAUSTED");
+    assert.deepEqual(take(10, MIN_LEVEL), [Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]);
+    assert.deepEqual(take(10, MIN_LEVEL), [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
+    assert.equal(take(1), "SEQUENCE_EXHAUSTED");
   });
 
   it("an unknown kind is never guessed at", () => {
@@ -164,6 +177,14 @@ describe("commands", () => {
     check({ kind: CommandKind.CMD_DELETE, key });
     for (const foreign of [{ entries: [{ key }] }, { split: {} }, { verify: {} }, { quarantine: {} }, { lock: {} }])
       assert.throws(() => check({ kind: CommandKind.CMD_DELETE, key, ...foreign }), { code: "INVALID_ARGUMENT" });
+    // An ignored condition would leave the write unconditional.
+    for (const stray of [
+      { kind: CommandKind.CMD_DELETE, key, expect: key },
+      { kind: CommandKind.CMD_PUT, key, value: key, expect: key },
+      { kind: CommandKind.CMD_DELETE_LIST, entries: [{ key, expect: key }] },
+      { kind: CommandKind.CMD_DELETE, key, openEnd: true },
+    ])
+      assert.throws(() => check(stray), { code: "INVALID_ARGUMENT" });
     assert.throws(() => check({ kind: CommandKind.CMD_PUT, key, value: key, extension: key }), {
       code: "VERSION_UNSUPPORTED",
     });

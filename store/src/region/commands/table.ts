@@ -229,7 +229,7 @@ const RULES = {
       if (step < 1) throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} is below 1`);
     },
     readSet: (command) => [sequenceKey(command)],
-    decide: (view, command, { sequenceFloor }) => takeSequence(view, sequenceKey(command), command.step, sequenceFloor),
+    decide: (view, command, context) => takeSequence(view, sequenceKey(command), command.step, context),
   },
   [CommandKind.CMD_DELETE]: {
     ...DELETES,
@@ -358,6 +358,8 @@ export function checkCommand(command: Command, bytes: number): void {
       command.kind !== CommandKind.CMD_RENEW &&
       command.kind !== CommandKind.CMD_BREAK_LOCK) ||
     (command.clearTtl && (command.ttlMs > 0 || (ttl !== "keeps" && ttl !== "updates"))) ||
+    (command.expect !== null && command.kind !== CommandKind.CMD_COMPARE_AND_PUT) ||
+    ((command.openStart || command.openEnd) && command.kind !== CommandKind.CMD_DELETE_RANGE) ||
     (command.seqs.length > 0 && command.kind !== CommandKind.CMD_PUT_EACH) ||
     (command.handler !== "" && command.kind !== CommandKind.CMD_INVOKE) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);

@@ -75,6 +75,7 @@ async function values(log: Recorder): Promise<void> {
 
 async function counters(log: Recorder): Promise<void> {
   await log.call("getSequence", { kind: Kind.CMD_GET_SEQUENCE, key, step: 5 });
+  await log.call("getSequence beyond its end", { kind: Kind.CMD_GET_SEQUENCE, key, step: Number.MAX_SAFE_INTEGER });
   await log.call("resetSequence", { kind: Kind.CMD_RESET_SEQUENCE, key });
   await log.call("raiseSequences", { kind: Kind.CMD_RAISE_SEQUENCES, entries: [{ key, value: encodeSequence(50) }] });
   await log.call("raise", {

@@ -772,6 +772,10 @@ spec:
                   description: DataGrant lets the RheaData objects of one namespace
                     write under one prefix.
                   properties:
+                    allKeys:
+                      description: Confirms that the prefix is empty on purpose, so
+                        that it matches all keys.
+                      type: boolean
                     namespace:
                       description: Namespace of the objects.
                       maxLength: 63
@@ -779,7 +783,7 @@ spec:
                       type: string
                     prefix:
                       description: Their spec.prefix must start with this, such as
-                        team-a/. An empty prefix matches all keys.
+                        team-a/. It is empty only with allKeys.
                       maxLength: 256
                       type: string
                   required:
@@ -789,6 +793,11 @@ spec:
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: 'a grant needs either a prefix that is not empty, or an
+                    empty one with allKeys: true'
+                  rule: self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys)
+                    && grant.allKeys))
               deletionPolicy:
                 description: What happens to the volumes, and to the Secrets of the
                   CA and the users, when the RheaCluster is deleted. Retain keeps
@@ -3075,9 +3084,13 @@ spec:
                             - read
                             - write
                             type: string
+                          allKeys:
+                            description: Confirms that the prefix is empty on purpose,
+                              so that it matches all keys.
+                            type: boolean
                           prefix:
-                            description: Key prefix, such as team-a/. An empty prefix
-                              matches all keys.
+                            description: Key prefix, such as team-a/. It is empty
+                              only with allKeys.
                             maxLength: 256
                             type: string
                         required:
@@ -3162,6 +3175,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: 'a grant needs either a prefix that is not empty, or an
+                    empty one with allKeys: true'
+                  rule: self.all(user, user.grants.all(grant, (size(grant.prefix)
+                    == 0) == (has(grant.allKeys) && grant.allKeys)))
               version:
                 description: Tag of the operator's image to run. Mutually exclusive
                   with image. If neither is set, a new cluster takes the operator's
@@ -3986,6 +4004,10 @@ spec:
                 (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '''')
                 && (has(self.keyspaceName) ? self.keyspaceName : '''') == (has(oldSelf.keyspaceName)
                 ? oldSelf.keyspaceName : '''')'
+            - message: 'data and sources are missing or null: to delete all keys,
+                write sources: []'
+              rule: has(self.data) || has(self.sources) || !(has(oldSelf.data) ||
+                has(oldSelf.sources))
           status:
             default:
               observedGeneration: -1
@@ -4805,6 +4827,9 @@ spec:
               rule: 'self.clusterName == oldSelf.clusterName && (has(self.clusterNamespace)
                 ? self.clusterNamespace : '''') == (has(oldSelf.clusterNamespace)
                 ? oldSelf.clusterNamespace : '''')'
+            - message: 'grants is missing or null, which would let the user write
+                its whole namespace: list its grants'
+              rule: has(self.grants) || !has(oldSelf.grants)
           status:
             default:
               observedGeneration: -1
@@ -5245,4 +5270,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 610744ab3f2a5358afddd8f10644339342d4817bf45c31c307234fa983602d24
+# checksum: 6f23e31bce8c29dd45723b43aa14ef9a7a2f98a2dc0987f8808053ceebb29813

@@ -157,6 +157,9 @@ spec:
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }
+    - name: audit
+      grants:
+        - { prefix: "", allKeys: true, access: read }
   teams:
     namespaceSelector:
       matchLabels: { example.com/rhea: full }
@@ -166,6 +169,7 @@ spec:
     reservedPrefixes: [platform/]
   dataGrants:
     - { namespace: billing, prefix: billing/config/ }
+    - { namespace: platform, prefix: "", allKeys: true }
   gateway:
     replicas: 2
     resources:

@@ -13,6 +13,7 @@ import {
   type RheaUser,
 } from "@rhea/resources";
 import { TEAM_RULE_CASES } from "./team-rule-cases.js";
+import { UNSET_RULE_CASES } from "./unset-rule-cases.js";
 
 /**
  * A test case for CRD validation: a create or an update, with its expected result. Unit tests evaluate it with the CEL
@@ -561,6 +562,7 @@ export const RULE_CASES: readonly RuleCase[] = [
     outcome: "are immutable",
   })),
   ...TEAM_RULE_CASES,
+  ...UNSET_RULE_CASES,
   { name: "a store", object: store({ clusterName: NAME, ordinal: 0 }), outcome: ACCEPTED },
   {
     name: "a store of another name",

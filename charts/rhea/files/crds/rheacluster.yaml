@@ -1115,6 +1115,9 @@ spec:
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [name]
                   maxItems: 200
+                  x-kubernetes-validations:
+                    - rule: "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)))"
+                      message: "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
                   items:
                     description: UserSpec defines a user and the keys it can access.
                     type: object
@@ -1181,9 +1184,12 @@ spec:
                           required: [prefix, access]
                           properties:
                             prefix:
-                              description: Key prefix, such as team-a/. An empty prefix matches all keys.
+                              description: Key prefix, such as team-a/. It is empty only with allKeys.
                               type: string
                               maxLength: 256
+                            allKeys:
+                              description: Confirms that the prefix is empty on purpose, so that it matches all keys.
+                              type: boolean
                             access:
                               description: Either read or write. Write access includes read access.
                               type: string
@@ -1239,6 +1245,9 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
                   maxItems: 1000
+                  x-kubernetes-validations:
+                    - rule: "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))"
+                      message: "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
                   items:
                     description: DataGrant lets the RheaData objects of one namespace write under one prefix.
                     type: object
@@ -1250,9 +1259,12 @@ spec:
                         maxLength: 63
                         pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
                       prefix:
-                        description: Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys.
+                        description: Their spec.prefix must start with this, such as team-a/. It is empty only with allKeys.
                         type: string
                         maxLength: 256
+                      allKeys:
+                        description: Confirms that the prefix is empty on purpose, so that it matches all keys.
+                        type: boolean
                 gateway:
                   description: GatewaySpec serves the HTTP API to the cluster's users, on port 443 of the Service NAME-gateway. An empty object turns it on. Requires TLS. No change restarts a store.
                   type: object

@@ -50,6 +50,9 @@ spec:
                 - rule: >-
                     self.clusterName == oldSelf.clusterName && self.prefix == oldSelf.prefix && (has(self.clusterNamespace) ? self.clusterNamespace : '') == (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '') && (has(self.keyspaceName) ? self.keyspaceName : '') == (has(oldSelf.keyspaceName) ? oldSelf.keyspaceName : '')
                   message: "clusterName, clusterNamespace, keyspaceName and prefix are immutable: create another RheaData"
+                # Client-side apply drops a field that is null. Server-side apply refuses it, and also an emptied data.
+                - rule: "has(self.data) || has(self.sources) || !(has(oldSelf.data) || has(oldSelf.sources))"
+                  message: "data and sources are missing or null: to delete all keys, write sources: []"
               properties:
                 clusterName:
                   description: Name of the RheaCluster. Immutable.

@@ -54,6 +54,9 @@ spec:
                 - rule: >-
                     self.clusterName == oldSelf.clusterName && (has(self.clusterNamespace) ? self.clusterNamespace : '') == (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '')
                   message: "clusterName and clusterNamespace are immutable: create another RheaUser"
+                # The API server drops a field that is null, and so does kubectl.
+                - rule: "has(self.grants) || !has(oldSelf.grants)"
+                  message: "grants is missing or null, which would let the user write its whole namespace: list its grants"
               properties:
                 clusterName:
                   description: Name of the RheaCluster. Immutable.

@@ -357,8 +357,10 @@ export interface ServiceAccountRef {
 
 /** GrantSpec grants access to all keys with a given prefix. */
 export interface GrantSpec {
-  /** Key prefix, such as team-a/. An empty prefix matches all keys. */
+  /** Key prefix, such as team-a/. It is empty only with allKeys. */
   readonly prefix: string;
+  /** Confirms that the prefix is empty on purpose, so that it matches all keys. */
+  readonly allKeys?: boolean;
   /** Either read or write. Write access includes read access. */
   readonly access: "read" | "write";
 }
@@ -405,8 +407,10 @@ export interface TeamsSpec {
 export interface DataGrant {
   /** Namespace of the objects. */
   readonly namespace: string;
-  /** Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys. */
+  /** Their spec.prefix must start with this, such as team-a/. It is empty only with allKeys. */
   readonly prefix: string;
+  /** Confirms that the prefix is empty on purpose, so that it matches all keys. */
+  readonly allKeys?: boolean;
 }
 
 /** GatewayServiceSpec configures the Service NAME-gateway. */
@@ -1391,6 +1395,16 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.keySize) || self.keySize in (has(self.keyAlgorithm) && self.keyAlgorithm == 'RSA' ? [2048, 3072, 4096] : [256, 384])",
     "message": "tls.keySize must be 256 or 384 for ECDSA, and 2048, 3072 or 4096 with keyAlgorithm RSA",
     "fieldPath": ".keySize"
+  },
+  {
+    "path": "spec.users",
+    "rule": "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)))",
+    "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
+  },
+  {
+    "path": "spec.dataGrants",
+    "rule": "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))",
+    "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
   },
   {
     "path": "spec.gateway",
@@ -3181,6 +3195,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "name"
           ],
           "maxItems": 200,
+          "x-kubernetes-validations": [
+            {
+              "rule": "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)))",
+              "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
+            }
+          ],
           "items": {
             "description": "UserSpec defines a user and the keys it can access.",
             "type": "object",
@@ -3270,9 +3290,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   ],
                   "properties": {
                     "prefix": {
-                      "description": "Key prefix, such as team-a/. An empty prefix matches all keys.",
+                      "description": "Key prefix, such as team-a/. It is empty only with allKeys.",
                       "type": "string",
                       "maxLength": 256
+                    },
+                    "allKeys": {
+                      "description": "Confirms that the prefix is empty on purpose, so that it matches all keys.",
+                      "type": "boolean"
                     },
                     "access": {
                       "description": "Either read or write. Write access includes read access.",
@@ -3356,6 +3380,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "array",
           "x-kubernetes-list-type": "atomic",
           "maxItems": 1000,
+          "x-kubernetes-validations": [
+            {
+              "rule": "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))",
+              "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
+            }
+          ],
           "items": {
             "description": "DataGrant lets the RheaData objects of one namespace write under one prefix.",
             "type": "object",
@@ -3371,9 +3401,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
               },
               "prefix": {
-                "description": "Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys.",
+                "description": "Their spec.prefix must start with this, such as team-a/. It is empty only with allKeys.",
                 "type": "string",
                 "maxLength": 256
+              },
+              "allKeys": {
+                "description": "Confirms that the prefix is empty on purpose, so that it matches all keys.",
+                "type": "boolean"
               }
             }
           }

@@ -105,6 +105,11 @@ export const DATA_CEL_RULES: readonly CelRule[] = [
     "message": "clusterName, clusterNamespace, keyspaceName and prefix are immutable: create another RheaData"
   },
   {
+    "path": "spec",
+    "rule": "has(self.data) || has(self.sources) || !(has(oldSelf.data) || has(oldSelf.sources))",
+    "message": "data and sources are missing or null: to delete all keys, write sources: []"
+  },
+  {
     "path": "spec.sources",
     "rule": "self.all(source, has(source.configMapRef) != has(source.secretRef))",
     "message": "each source needs exactly one of configMapRef and secretRef"
@@ -141,6 +146,10 @@ export const RHEA_DATA_SCHEMA: Readonly<Record<string, unknown>> = {
         {
           "rule": "self.clusterName == oldSelf.clusterName && self.prefix == oldSelf.prefix && (has(self.clusterNamespace) ? self.clusterNamespace : '') == (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '') && (has(self.keyspaceName) ? self.keyspaceName : '') == (has(oldSelf.keyspaceName) ? oldSelf.keyspaceName : '')",
           "message": "clusterName, clusterNamespace, keyspaceName and prefix are immutable: create another RheaData"
+        },
+        {
+          "rule": "has(self.data) || has(self.sources) || !(has(oldSelf.data) || has(oldSelf.sources))",
+          "message": "data and sources are missing or null: to delete all keys, write sources: []"
         }
       ],
       "properties": {

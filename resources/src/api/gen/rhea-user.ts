@@ -96,6 +96,11 @@ export const USER_CEL_RULES: readonly CelRule[] = [
     "path": "spec",
     "rule": "self.clusterName == oldSelf.clusterName && (has(self.clusterNamespace) ? self.clusterNamespace : '') == (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '')",
     "message": "clusterName and clusterNamespace are immutable: create another RheaUser"
+  },
+  {
+    "path": "spec",
+    "rule": "has(self.grants) || !has(oldSelf.grants)",
+    "message": "grants is missing or null, which would let the user write its whole namespace: list its grants"
   }
 ];
 
@@ -134,6 +139,10 @@ export const RHEA_USER_SCHEMA: Readonly<Record<string, unknown>> = {
         {
           "rule": "self.clusterName == oldSelf.clusterName && (has(self.clusterNamespace) ? self.clusterNamespace : '') == (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '')",
           "message": "clusterName and clusterNamespace are immutable: create another RheaUser"
+        },
+        {
+          "rule": "has(self.grants) || !has(oldSelf.grants)",
+          "message": "grants is missing or null, which would let the user write its whole namespace: list its grants"
         }
       ],
       "properties": {

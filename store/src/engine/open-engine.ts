@@ -64,7 +64,7 @@ export interface RaftConstructors {
  * as a whole cannot be trusted, DISK_LOST when log and data do not belong together; regions that alone cannot be
  * trusted are listed by {@link StoreEngine.faults}.
  */
-export const openStoreEngine: (options: StoreEngineOptions) => Promise<StoreEngine> = openEngine;
+export const openStoreEngine = (options: StoreEngineOptions): Promise<StoreEngine> => openEngine(options);
 
 /** Like {@link openStoreEngine}, but exposes the engine's internals to this package. */
 export async function openEngine(

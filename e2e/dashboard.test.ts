@@ -427,6 +427,7 @@ describe("the dashboard", function () {
       assert.equal((await fetch(`${user.url}api/${path}`)).status, 403, path);
     assert.match(await (await fetch(`${user.url}api/watch?prefix=hot/`)).text(), /"error":.*grant/);
     assert.doesNotMatch(await (await fetch(`${user.url}api/users`)).text(), /app-|hot|tenant-/);
+    await page.close(); // or it may report that its server is gone
     await user.stop("SIGTERM");
   });
 });

@@ -225,7 +225,7 @@ describe("a running cluster", function () {
   it("answers wrong keys and values with typed errors", async () => {
     for (const [args, code, message] of [
       [["put", "k".repeat(4097), "x"], 2, /^error KEY_TOO_LARGE: /],
-      [["put", "", "x"], 2, /^error KEY_TOO_LARGE: /],
+      [["put", "", "x"], 2, /^error INVALID_ARGUMENT: the argument key is empty/],
       [["get", "nobody"], 1, /^error NOT_FOUND: /],
       [["stores", "-o", "xml"], 2, /Allowed choices are table, json, yaml/],
     ] as const) {

@@ -122,6 +122,8 @@ describe("the migration guide", function () {
 
   itWith("3.6", "does not stop etcd's writes for a keyspace that would refuse its clients @long", async () => {
     await Promise.all([follow("orders"), follow("portless --client-names app")]);
+    const checksWith = (flag: string, value: string): string =>
+      `${checks().replace(new RegExp(` ${flag} \\S+`), "")} ${flag} ${value}`;
     const assertRefused = async (flags: string, why: RegExp): Promise<void> => {
       const { code, err } = await cutOver(flags);
       assert.match(err, why);
@@ -135,9 +137,9 @@ describe("the migration guide", function () {
     await assertRefused("--without-auth", /could connect.*--client-names/);
     await assertRefused(checks("other"), /has no user "other"/);
     await assertRefused(checks("other").replace(/^--to \S+ /, ""), /has no user "other"/);
-    await assertRefused(`${checks()} --to-user app:wrong`, /password of user "app" is wrong/);
-    await assertRefused(`${checks()} --to-cacert ${at("company.crt")}`, /not admitted.*certificate/);
-    await assertRefused(`${checks()} --to-cacert ${admin.caFile}`, /does not work before the switch.*certificate/);
+    await assertRefused(checksWith("--to-user", "app:wrong"), /password of user "app" is wrong/);
+    await assertRefused(checksWith("--to-cacert", at("company.crt")), /not admitted.*certificate/);
+    await assertRefused(checksWith("--to-cacert", admin.caFile), /does not work before the switch.*certificate/);
     await assertRefused(checks().replace("via https://127.0.0.1", "via https://localhost"), /not admitted.*localhost/);
     const { code, err } = await cutOver("");
     assert.equal(code, 0, err);

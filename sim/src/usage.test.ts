@@ -13,7 +13,10 @@ const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes:
 const MIB = 2 ** 20;
 const user = (name: string, ...prefixes: string[]) => ({
   name,
-  grants: [...prefixes.map((prefix) => ({ prefix, access: "write" })), { prefix: "", allKeys: true, access: "read" }],
+  grants: [
+    ...prefixes.map((prefix) => ({ prefix, allKeys: prefix === "", access: "write" })),
+    { prefix: "", allKeys: true, access: "read" },
+  ],
 });
 
 async function startSimulation(storeCount = 4) {

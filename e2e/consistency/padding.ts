@@ -49,11 +49,10 @@ export function withPadding(client: RheaClient, bytes: number): MixClient {
       ),
     compareAndPutAll: (entries, options) =>
       client.compareAndPutAll(
-        entries.map((entry) => ({
-          ...entry,
-          expect: padIfAny(entry.expect),
-          ...("update" in entry && { update: pad(entry.update) }),
-        })),
+        entries.map((entry) => {
+          const compared = { key: entry.key, expect: padIfAny(entry.expect) };
+          return "update" in entry ? { ...compared, update: pad(entry.update) } : { ...compared, delete: true };
+        }),
         options,
       ),
     execute: () => Promise.reject(new Error("the values that a procedure writes cannot be padded")),

@@ -51,7 +51,7 @@ export function withPadding(client: RheaClient, bytes: number): MixClient {
       client.compareAndPutAll(
         entries.map((entry) => {
           const compared = { key: entry.key, expect: padIfAny(entry.expect) };
-          return "update" in entry ? { ...compared, update: pad(entry.update) } : { ...compared, delete: true };
+          return entry.update === undefined ? { ...entry, ...compared } : { ...compared, update: pad(entry.update) };
         }),
         options,
       ),

@@ -148,12 +148,15 @@ export interface RegisterCalls {
 /** An entry of `compareAndPutAll`. */
 export type Comparison = { readonly key: string; readonly expect: string | undefined } & (
   | { readonly update: string }
-  | { readonly delete: true }
+  | { readonly update: undefined; readonly delete: true }
 );
 
-/** Undefined stands for an absent key, before and after. */
+/**
+ * Undefined stands for an absent key, before and after. Upgrade tests also run this on the client of 0.5.0, which
+ * deletes for an undefined `update`.
+ */
 export function comparisonOf(key: string, expect: string | undefined, update: string | undefined): Comparison {
-  return update === undefined ? { key, expect, delete: true } : { key, expect, update };
+  return update === undefined ? { key, expect, update, delete: true } : { key, expect, update };
 }
 
 function falseIfNotFound(error: unknown): false {

@@ -19,7 +19,9 @@ describe("RheaData documents", () => {
     ["an unknown tag", data("data: { a: !vault path }"), /tags are not supported/],
     ["a binary tag", data("data: { a: !!binary YQ== }"), /tags are not supported/],
     ["an empty source", data("sources: [{}]"), /exactly one of/],
-    ["a duplicate", data("").repeat(2), /defined twice/],
+    ["a document without data or sources", data(""), /to delete all keys, write sources: \[\]/],
+    ["a source whose entries are unset", withSecret("data:"), /for no entries, write data: \{\}/],
+    ["a duplicate", data("sources: []").repeat(2), /defined twice/],
     ["a number in a Secret", withSecret("stringData: { a: 0123 }"), /Secret\/db: this value is not text/],
     ["bad base64", withSecret("data: { a: hunter2 }"), /not base64/],
     ["a misspelt field of a source", withSecret("stringdata: { a: b }"), /unknown field/],
@@ -39,7 +41,7 @@ describe("RheaData documents", () => {
   });
 
   it("must belong to the cluster of their file", () => {
-    const text = `${head("RheaCluster")}  stores: { replicas: 3 }\n${data("")}`;
+    const text = `${head("RheaCluster")}  stores: { replicas: 3 }\n${data("sources: []")}`;
     assert.throws(
       () => parseManifests("f.yaml", text),
       /clusterName is "demo", but this file describes RheaCluster\/app/,

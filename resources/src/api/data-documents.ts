@@ -63,6 +63,9 @@ export function dataDocuments(manifests: readonly Manifest[]): DataDocument[] {
     const { name = "", namespace } = metadata ?? {};
     manifest.requireLiteral();
     refuseIssues(manifest, ruleIssues(DATA_CEL_RULES, manifest.value, undefined));
+    // An API server refuses this only in an edit, but here the earlier document is unknown.
+    if (spec.data === undefined && spec.sources === undefined)
+      refuseIssues(manifest, [issueAt("spec", "data and sources are missing: to delete all keys, write sources: []")]);
     const keyspace = spec.keyspaceName && keyspaceNameOf({ metadata: { name: spec.keyspaceName, namespace }, spec });
     const clusterNamespace = spec.clusterNamespace ?? namespace;
     const identity = JSON.stringify([spec.clusterName, keyspace, spec.prefix, name]);
@@ -108,8 +111,7 @@ function fieldIssues(kind: SourceRef["kind"], field: string, entries: unknown): 
   const encodings = ENCODINGS[kind];
   if (!Object.hasOwn(encodings, field))
     return at(`unknown field: entries belong in ${Object.keys(encodings).join(" or ")}`);
-  if (entries === null) return [];
-  if (!isMap(entries)) return at(`${field} must be a map`);
+  if (!isMap(entries)) return at(`${field} must be a map: for no entries, write ${field}: {}`);
   return Object.entries(entries).flatMap(([key, value]) => {
     if (typeof value !== "string") return at("this value is not text: put it in quotes", key);
     if (!/^[-.\w]+$/.test(key)) return at("a key may have only letters, digits, dashes, dots and underscores", key);

@@ -796,8 +796,9 @@ spec:
                 x-kubernetes-validations:
                 - message: 'a grant needs either a prefix that is not empty, or an
                     empty one with allKeys: true'
+                  optionalOldSelf: true
                   rule: self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys)
-                    && grant.allKeys))
+                    && grant.allKeys)) || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
               deletionPolicy:
                 description: What happens to the volumes, and to the Secrets of the
                   CA and the users, when the RheaCluster is deleted. Retain keeps
@@ -3178,8 +3179,10 @@ spec:
                 x-kubernetes-validations:
                 - message: 'a grant needs either a prefix that is not empty, or an
                     empty one with allKeys: true'
+                  optionalOldSelf: true
                   rule: self.all(user, user.grants.all(grant, (size(grant.prefix)
-                    == 0) == (has(grant.allKeys) && grant.allKeys)))
+                    == 0) == (has(grant.allKeys) && grant.allKeys))) || dyn(oldSelf)
+                    in [dyn(self), dyn(optional.of(self))]
               version:
                 description: Tag of the operator's image to run. Mutually exclusive
                   with image. If neither is set, a new cluster takes the operator's
@@ -5270,4 +5273,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 6f23e31bce8c29dd45723b43aa14ef9a7a2f98a2dc0987f8808053ceebb29813
+# checksum: 1ab9c829ec6906ddba1159d3ab3ce86703a3477ef392541b7f41d91f34949809

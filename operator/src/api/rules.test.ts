@@ -81,6 +81,19 @@ describe("CEL rules", () => {
     assert.equal(brokenRules(CEL_RULES, sized(3, "600m"), sized(3, "512m")).length, 2);
   });
 
+  it("let a stored grant of all keys stay without allKeys", () => {
+    const granting = (replicas: number) => ({
+      metadata: { name: "demo" },
+      spec: {
+        stores: { replicas },
+        users: [{ name: "ada", grants: [{ prefix: "", access: "read" }] }],
+        dataGrants: [{ namespace: "a", prefix: "" }],
+      },
+    });
+    assert.deepEqual(brokenRules(CEL_RULES, granting(4), granting(3)), []);
+    assert.equal(brokenRules(CEL_RULES, granting(3), undefined).length, 2);
+  });
+
   it("name fields that the CRD has", () => {
     for (const { path, fieldPath = "", message } of CEL_RULES) {
       const field = `${path}${fieldPath}`.split(".").at(-1) ?? "";

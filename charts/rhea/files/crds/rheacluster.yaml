@@ -1116,7 +1116,9 @@ spec:
                   x-kubernetes-list-map-keys: [name]
                   maxItems: 200
                   x-kubernetes-validations:
-                    - rule: "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)))"
+                    # A stored list passes, also in an update of the status, where the API server may not ratchet.
+                    - rule: "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))) || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]"
+                      optionalOldSelf: true
                       message: "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
                   items:
                     description: UserSpec defines a user and the keys it can access.
@@ -1246,7 +1248,9 @@ spec:
                   x-kubernetes-list-type: atomic
                   maxItems: 1000
                   x-kubernetes-validations:
-                    - rule: "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))"
+                    # A stored list passes, also in an update of the status, where the API server may not ratchet.
+                    - rule: "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)) || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]"
+                      optionalOldSelf: true
                       message: "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
                   items:
                     description: DataGrant lets the RheaData objects of one namespace write under one prefix.

@@ -1398,12 +1398,14 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "spec.users",
-    "rule": "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)))",
+    "rule": "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))) || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
     "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
   },
   {
     "path": "spec.dataGrants",
-    "rule": "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))",
+    "rule": "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)) || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
     "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
   },
   {
@@ -3197,7 +3199,8 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "maxItems": 200,
           "x-kubernetes-validations": [
             {
-              "rule": "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)))",
+              "rule": "self.all(user, user.grants.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))) || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+              "optionalOldSelf": true,
               "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
             }
           ],
@@ -3382,7 +3385,8 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "maxItems": 1000,
           "x-kubernetes-validations": [
             {
-              "rule": "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys))",
+              "rule": "self.all(grant, (size(grant.prefix) == 0) == (has(grant.allKeys) && grant.allKeys)) || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+              "optionalOldSelf": true,
               "message": "a grant needs either a prefix that is not empty, or an empty one with allKeys: true"
             }
           ],

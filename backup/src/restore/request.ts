@@ -50,8 +50,9 @@ export function sourceRange(scope: RestoreScope): KeyRange {
   return scope.kind === "prefix" ? prefixRange(scope.from) : keyspaceRange(scope.from);
 }
 
-/** The keys that a scope writes. */
+/** The keys that a scope writes. Only a whole cluster's include the keyspaces, which begin at 0xffff. */
 export function targetRange(scope: RestoreScope): KeyRange {
+  if (scope.kind === "prefix" && scope.to === "") return { start: "", end: "\xff\xff" };
   return sourceRange("to" in scope ? { ...scope, from: scope.to } : scope);
 }
 

@@ -80,6 +80,14 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
   const data = await inspectData(client, scope, info).catch((cause: unknown) => {
     throw withQuorumAdvice(cause);
   });
+  // A new cluster gets its level with its first region, for which the inspection has waited.
+  if (!hasEpochs && (await admin.clusterInfo()).featureLevel >= RESTORE_EPOCH_LEVEL)
+    return inspectTarget(client, scope);
+  if (!hasEpochs && scope.kind === "cluster")
+    throw new RheaError(
+      "VERSION_UNSUPPORTED",
+      "this cluster is older than release 0.6.0, and could not stop a stalled run: upgrade it, or use its own rheactl",
+    );
   return { ...data, info, epoch };
 }
 

@@ -52,18 +52,11 @@ function refuse(message: string): never {
   throw new RheaError("INVALID_ARGUMENT", message);
 }
 
-const EMPTY_VALUE_ADVICE: Readonly<Record<string, string>> = {
-  prefix: "give a prefix, or use --all for all native keys",
-  toPrefix: "give a prefix, or use --strip-prefix to restore the keys without one",
-};
-
-/** An empty value is usually an unset variable, and would select other keys or another point than was meant. */
-function refuseEmptyValues(flags: RestoreFlags): void {
-  for (const [name, value] of Object.entries(flags)) {
-    if (value !== "") continue;
-    const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-    refuse(`--${flag} is empty: ${EMPTY_VALUE_ADVICE[name] ?? "give it a value"}`);
-  }
+/** flag-rules.ts refuses the other empty flags. */
+function refuseEmptyValues({ prefix, toPrefix }: RestoreFlags): void {
+  if (prefix === "") refuse("--prefix is empty: give a prefix, or use --all for all native keys");
+  if (toPrefix === "")
+    refuse("--to-prefix is empty: give a prefix, or use --strip-prefix to restore the keys without one");
 }
 
 function keyOf(text: string, isBase64: boolean): string {

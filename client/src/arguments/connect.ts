@@ -42,6 +42,7 @@ export const CONNECT = shape(FIELDS, [
   { names: "keyPrefix", advice: "put the prefix into each key", when: Boolean },
   // A trailing separator distinguishes a key prefix from, say, the application's Kubernetes namespace.
   { names: "namespace", advice: "put the prefix into each key", when: (value) => /[/:._-]$/.test(String(value)) },
+  { names: "restoreId", advice: "use restoreEpoch" },
   { names: "keyspace", advice: "connect to a keyspace with an etcd client" },
   { names: "ttlMs ttl defaultTtl defaultTtlMs", advice: "pass ttlMs to each write" },
   { names: "maxStalenessMs", advice: "pass it to each read", when: Boolean },

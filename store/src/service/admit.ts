@@ -40,17 +40,15 @@ const BARE_CLAIM_BYTES = 64;
  * store ID before they count this store in a quorum (`identify-store.ts`).
  */
 export function handleHello(
-  { protocolVersion, clusterId: requested }: ClientHello,
+  { protocolVersion, clusterId: requested, restoreId }: ClientHello,
   options: StoreEngineOptions,
 ): StoreHelloInit {
   const { clusterId, storeId, incarnation } = options;
-  const error =
-    protocolVersion === PROTOCOL_VERSION
-      ? clusterMismatch(requested, options)
-      : new RheaError(
-          "VERSION_UNSUPPORTED",
-          `store ${storeId} speaks version ${PROTOCOL_VERSION}, the client ${protocolVersion}`,
-        );
+  const unsupported = (why: string): RheaError => new RheaError("VERSION_UNSUPPORTED", `store ${storeId} ${why}`);
+  let error = clusterMismatch(requested, options);
+  if (restoreId !== "") error = unsupported("cannot fence a restore of release 0.5.0: use a later rheactl");
+  if (protocolVersion !== PROTOCOL_VERSION)
+    error = unsupported(`speaks version ${PROTOCOL_VERSION}, the client ${protocolVersion}`);
   return { protocolVersion: PROTOCOL_VERSION, clusterId, storeId, incarnation, error: error && errorToWire(error) };
 }
 

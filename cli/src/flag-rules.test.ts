@@ -11,6 +11,7 @@ describe("the flags of rheactl", () => {
   for (const [line, code, message] of [
     ["del --prefix a --prefix b", 2, /--prefix is given more than once/],
     ["scan --prefix a --prefix a", 0, /^$/],
+    ["cluster --set locationLabels=", 2, /to clear the setting, write locationLabels=none/],
     ["cluster --set replicas=3 --set replicas=5", 2, /--set replicas is given more than once/],
     ["put a 1 --keep-ttl --no-keep-ttl", 2, /--keep-ttl and --no-keep-ttl are mutually exclusive/],
     ["del --start a --end --all", 2, /--end has no value before --all/],

@@ -310,7 +310,7 @@ function addClusterCommands(program: Command, run: Runner): void {
     .description("show the cluster's id, PD members and configuration")
     .option(
       "--set <key=value>",
-      "change the configuration, repeatable; sizes and times may have units, such as 96Mi or 30m",
+      "change the configuration, repeatable; sizes and times may have units, such as 96Mi or 30m; none clears a text",
       collect,
     )
     .action(run(cluster));

@@ -83,7 +83,7 @@ export function wildBursts(choose: Choose): Buffer[] {
   return [[OPENING, ...burst()], burst(), burst(), burst()].map((frames) => Buffer.concat(frames));
 }
 
-/** A call after the connection's GOAWAY, in one read: Node 20 would write to memory that it has freed. */
+/** A call after the connection's GOAWAY, in one read: without a guard, Node may write to memory that it has freed. */
 export function callAfterGoodbye(choose: Choose): Buffer[] {
   const call = (id: number) => frame(TYPE.headers, END_HEADERS | END_STREAM, id, headersOfCall(choose));
   const goodbye = frame(TYPE.goAway, 0, 0, Buffer.alloc(8));

@@ -46,7 +46,9 @@ function parseSetting(text: string): ClusterConfigInit {
   if (name.endsWith("Ms")) return { [name]: durationMs(value, `--set ${name}`, { bare: "ms", minMs: 0 }) };
   if (name.includes("Bytes")) return { [name]: sizeBytes(value, `--set ${name}`) };
   if (kind === "integer") return { [name]: wholeNumber(value, `--set ${name}`, 0) };
-  if (kind === "string") return { [name]: value };
+  if (kind === "string" && value === "")
+    throw new RheaError("INVALID_ARGUMENT", `--set ${name} has no value: to clear the setting, write ${name}=none`);
+  if (kind === "string") return { [name]: value === "none" ? "" : value };
   if (value === "true" || value === "false") return { [name]: value === "true" };
   throw new RheaError("INVALID_ARGUMENT", `--set ${name}: ${JSON.stringify(value)} given, expected true or false`);
 }

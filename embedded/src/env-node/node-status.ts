@@ -66,7 +66,7 @@ export class NodeStatus {
   health(): NodeHealth {
     const store = this.#store;
     const checks = store
-      ? readiness(store).filter(({ name }) => this.#hasPd || name !== "pd")
+      ? readiness(store, true).filter(({ name }) => this.#hasPd || name !== "pd")
       : [{ name: "serving", isOk: false, detail: this.#stopReason ?? "restarting" }];
     const isReady = checks.every(({ isOk }) => isOk);
     return { isReady, leaderlessRegions: store ? leaderlessRegions(store.engine) : 0, checks };

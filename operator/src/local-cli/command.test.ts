@@ -33,6 +33,12 @@ describe("the options of rhea", () => {
     });
   });
 
+  it("drop no value, and take no flag for one", () => {
+    assert.throws(() => parse("--reset", "--data-dir", "a", "--data-dir", "b"), /--data-dir is given more than once/);
+    assert.throws(() => parse("--port-base=9000", "--port-base=12000"), /--port-base is given more than once/);
+    assert.throws(() => parse("--data-dir", "--status"), /--data-dir has no value before --status/);
+  });
+
   it("do not take an empty data directory for the current one", () => {
     assert.throws(() => parse("--data-dir", ""), /--data-dir is empty/);
   });

@@ -86,6 +86,7 @@ export function localCommand({
  */
 export function parseOptions(argv: readonly string[], installation: Partial<Installation>): Options | undefined {
   const command = localCommand(installation);
+  for (const option of command.options.filter(({ required }) => required)) requireOneValue(command, option);
   try {
     command.parse([...argv], { from: "user" });
   } catch (error) {
@@ -103,6 +104,16 @@ export function parseOptions(argv: readonly string[], installation: Partial<Inst
   if (options.dataDir === "") throw new RheaError("INVALID_ARGUMENT", "--data-dir is empty: name a directory");
   const [file] = command.args;
   return { ...options, dataDir: expandHome(options.dataDir), file: file === undefined ? undefined : expandHome(file) };
+}
+
+/** Refuses a second value, and a flag that the parser has taken for the value, as after `--data-dir $UNSET`. */
+function requireOneValue(command: Command, option: Option): void {
+  const flag = `--${option.name()}`;
+  let earlier: string | undefined;
+  command.on(`option:${option.name()}`, (value: string) => {
+    if (value.startsWith("--")) throw new RheaError("INVALID_ARGUMENT", `${flag} has no value before ${value}`);
+    if ((earlier ??= value) !== value) throw new RheaError("INVALID_ARGUMENT", `${flag} is given more than once`);
+  });
 }
 
 function parsePortBase(text: string): number {

@@ -11,7 +11,7 @@ export interface HealthCheck {
 }
 
 /** Without `namesTenants`, it leaves out the messages of faults, which can name a keyspace. */
-export function readiness(store: RunningStore, namesTenants = true): HealthCheck[] {
+export function readiness(store: RunningStore, namesTenants: boolean): HealthCheck[] {
   const faults = store.engine
     .faults()
     .map(({ regionId, error }) => (namesTenants ? error.message : `region ${regionId}: ${error.code}`));

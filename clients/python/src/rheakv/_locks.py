@@ -82,7 +82,10 @@ async def _claim[L: Lease](
         granted = await sending
         lease = kind(gateways, name, ttl, request.sent, granted)
     except BaseException as error:
-        if request.sends and (isinstance(error, OutcomeUnknownError) or not isinstance(error, RheaError)):
+        is_refused = isinstance(error, RheaError) and (
+            not isinstance(error, OutcomeUnknownError) or error.code in ("QUOTA_EXCEEDED", "PERMISSION_DENIED")
+        )  # with these codes, another copy would be refused too
+        if request.sends and not is_refused:
             gateways.clean_up(undo)
         else:
             request.end()

@@ -4,6 +4,7 @@ import { createServer } from "node:net";
 import { dirname, join, relative } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { createSourceReader } from "./cluster-source.js";
+import { refuseLostState } from "./data-dir.js";
 import { defaultClusterFile } from "./default-file.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { startLocalCluster } from "./local-cluster.js";
@@ -145,6 +146,7 @@ describe("data directory", () => {
     assert.equal(await resetLocalCluster(layout.root, () => undefined), "others-kept");
     const left = readdirSync(layout.root, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
     assert.deepEqual(left.map(({ parentPath, name }) => relative(layout.root, join(parentPath, name))).sort(), own);
+    refuseLostState(layout); // they do not pass for a cluster's
   });
 
   it("is not begun where the cluster would overwrite a file", async () => {

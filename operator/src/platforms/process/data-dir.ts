@@ -3,11 +3,12 @@ import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Layout } from "./layout.js";
+import { hasMembers } from "./own-files.js";
 
 /** Throws if there is data but no state file: the operator would reuse names and orphan the existing stores. */
 export function refuseLostState(layout: Layout): void {
   const { root, stateFile } = layout;
-  const left = [layout.pdDir(""), layout.storeDir("")].filter(existsSync).map((path) => basename(path));
+  const left = [layout.pdDir(""), layout.storeDir("")].filter(hasMembers).map((path) => basename(path));
   if (left.length === 0) return;
   throw new RheaError(
     "CORRUPTION",

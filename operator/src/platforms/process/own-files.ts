@@ -18,6 +18,9 @@ function matching(directory: string, pattern: string): string[] {
   return names.filter((name) => whole.test(name)).map((name) => join(directory, name));
 }
 
+/** Whether the folder has the data of any cluster's stores or PD members. */
+export const hasMembers = (folder: string): boolean => matching(folder, String.raw`.+-(pd|store)-\d+`).length > 0;
+
 /** The current output of the cluster's processes and jobs. */
 export function ownLogs({ logsDir }: Layout, clusterName: string): string[] {
   return matching(logsDir, String.raw`(${memberOf(clusterName)}|${JOB})\.log`);

@@ -15,6 +15,20 @@ export function flagName(key: string): string {
   return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
+/**
+ * A later flag overrides an earlier one, as it does the file and the environment. A list's second flag is refused,
+ * because it is meant to add. So is a flag as a value, which is what the parser takes after `--flag $UNSET`.
+ */
+function valueCheck(flag: string, { type }: ConfigKey): (value: string | null) => void {
+  let isGiven = false;
+  return (value) => {
+    if (value?.startsWith("--")) throw new RheaError("INVALID_CONFIG", `${flag} has no value before ${value}`);
+    if (isGiven && (type === "strings" || type === "map"))
+      throw new RheaError("INVALID_CONFIG", `${flag} is given more than once: give one list, with commas`);
+    isGiven = true;
+  };
+}
+
 function commandOf(keys: Keys): Command {
   const command = new (loadCommander().Command)()
     .description(RULES)
@@ -28,6 +42,7 @@ function commandOf(keys: Keys): Command {
     const preset = key.default === undefined ? "" : ` (default ${JSON.stringify(key.default)})`;
     const value = key.type === "boolean" ? "[true|false]" : "<value>";
     command.option(`${flagName(name)} ${value}`, key.doc + (key.required === true ? " (required)" : preset));
+    command.on(`option:${flagName(name).slice(2)}`, valueCheck(flagName(name), key));
   }
   return command;
 }

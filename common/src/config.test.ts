@@ -104,6 +104,14 @@ describe("loadConfig", () => {
     assert.match(refusal(() => load("name: a", ["--pd", "x:1,y:65536"])).message, /is not a list of host:port/);
   });
 
+  it("drops no value of a list, and takes no flag for one", () => {
+    assert.match(
+      refusal(() => load("name: a", ["--pd", "x:1", "--pd", "y:1"])).message,
+      /--pd is given more than once/,
+    );
+    assert.match(refusal(() => load("", ["--name", "--pd=x:1"])).message, /--name has no value before --pd=x:1/);
+  });
+
   it("refuses unknown flags, wrong values and missing keys", () => {
     assert.match(
       refusal(() => load("name: a", ["--nam", "b"])).message,

@@ -53,7 +53,9 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
   const prefix = fromLatin1(targetPrefix(scope));
   const [first] = await client.scan({ prefix, limit: 1, returnValue: false });
   if (scope.kind === "prefix") {
-    const advice = `use --if-absent to add only missing keys, --to-prefix for another place, or ${replace}`;
+    const isStripped = scope.to === "" && scope.from !== ""; // --replace would delete all other keys
+    const others = isStripped ? "or --to-prefix for another place" : `--to-prefix for another place, or ${replace}`;
+    const advice = `use --if-absent to add only missing keys, ${others}`;
     return first && `prefix ${quoteKey(prefix)} has data, such as key ${quoteKey(first.key)}: ${advice}`;
   }
   const occupiedBy = (what: string): string =>

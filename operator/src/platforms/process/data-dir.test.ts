@@ -129,7 +129,13 @@ describe("data directory", () => {
       writeFileSync(join(layout.root, file), "");
     }
   }
-  const CLUSTER_FILES = ["stores/demo-store-0/data/CURRENT", "logs/demo-pd-0.log.1", "operator/jobs/backup/key"];
+  const CLUSTER_FILES = [
+    "logs/demo-gateway.log",
+    "operator/config/demo-gateway.yaml",
+    "stores/demo-store-0/data/CURRENT",
+    "logs/demo-pd-0.log.1",
+    "operator/jobs/backup/key",
+  ];
 
   it("is deleted by a reset if it has only the cluster's files", async () => {
     defaultClusterFile({ dataDir: layout.root });

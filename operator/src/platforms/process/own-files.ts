@@ -9,7 +9,7 @@ export const SPEC_HEADER =
   "# The cluster of this data directory. While rhea runs, changes apply on save: try stores.replicas 5.\n";
 
 const JOB = String.raw`(backup|restore)(\..+)?`;
-const memberOf = (clusterName: string): string => String.raw`${RegExp.escape(clusterName)}-(pd|store)-\d+`;
+const memberOf = (clusterName: string): string => String.raw`${RegExp.escape(clusterName)}-((pd|store)-\d+|gateway)`;
 const isDirectory = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 
 function matching(directory: string, pattern: string): string[] {

@@ -23,6 +23,20 @@ describe("a session whose client says goodbye", () => {
     assert.deepEqual([await answer, wasClosed, session.closed], ["the last answer", false, true]);
   });
 
+  it("answers the call for which the server has closed it", async () => {
+    const server = createServer().on("session", (session) => new SessionEnd(session));
+    server.on("stream", (stream: ServerHttp2Stream) => {
+      stream.session?.close();
+      stream.resume().on("end", () => stream.end("refused"));
+    });
+    const client = connect(`http://127.0.0.1:${await listenOnLoopback(server)}`);
+    const call = client.request({ ":method": "POST" });
+    await once(client, "goaway");
+    await once(call.end(), "response");
+    server.close();
+    assert.equal(await text(call), "refused");
+  });
+
   it("is destroyed for an error only after the read that told of it, and takes a socket along that stays open @slow", async () => {
     const stuck = new Socket();
     const server = createServer().on("session", (session) => new SessionEnd(session, stuck));

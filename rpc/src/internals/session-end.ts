@@ -14,7 +14,8 @@ export class SessionEnd {
   #calls = 0;
 
   constructor(session: Http2Session, socket?: Socket) {
-    session.on("stream", (stream: Http2Stream) => {
+    // Ahead of the server's listener, which closes the session of a caller that it refuses.
+    session.prependListener("stream", (stream: Http2Stream) => {
       this.#calls++;
       stream.once("close", () => {
         if (--this.#calls === 0 && this.#state === "closing") session.destroy();

@@ -1,7 +1,8 @@
 // `npm run image`: the container image of Rhea without a Docker daemon: a pinned Node, the packages that the programs
 // need, and our build. Equal input gives an equal digest. images/README.md says what is in it.
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { ROOT, setupOrExit } from "../scripts/setup.mjs";
 import { SetupError } from "../scripts/setup/setup-error.mjs";
@@ -115,8 +116,12 @@ const build = async (root) => {
   const revision = commit === undefined ? "unknown" : `${commit}${isDirty ? "-dirty" : ""}`;
   const time = commit === undefined ? 0 : Number(git(ROOT, ["show", "--no-patch", "--format=%ct", commit])) * 1000;
   const created = new Date(time).toISOString();
+  // Another commit gets the Node that its own image had.
+  const script = resolve(root, "images/choose-node.mjs");
+  /** @type {typeof chooseNode} */
+  const choose = existsSync(script) ? (await import(pathToFileURL(script).href)).chooseNode : chooseNode;
   // npm runs scripts in the root, and passes the user's directory in INIT_CWD.
-  const chosen = chooseNode(node && resolve(process.env.INIT_CWD ?? ".", node), { warn });
+  const chosen = choose(node && resolve(process.env.INIT_CWD ?? ".", node), { warn });
   await buildImage(root, chosen, { version, revision, created, name: reference, out: resolve(out), format });
 };
 try {

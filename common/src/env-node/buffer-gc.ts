@@ -2,11 +2,17 @@
  * Garbage collection for a program that moves much data. Dead buffers count as heap growth, and V8 by itself frees up
  * to 128 MiB of them only in a full collection, which marks the whole heap.
  */
-import { GCProfiler, getHeapStatistics, setFlagsFromString } from "node:v8";
+import { PerformanceObserver, constants } from "node:perf_hooks";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 /** New buffers that start a minor collection. With fewer, more of those that calls still use would be promoted. */
 const YOUNG_BUFFER_BYTES = 12 << 20;
+/**
+ * A forced collection can be a full one, which stops the process for up to 4 ms per MiB. After 600 ms a store's groups
+ * elect new leaders, so larger heaps are left to V8, which marks in steps.
+ */
+export const MAX_FORCED_HEAP_BYTES = 96 << 20;
 const MIN_POLL_MS = 2;
 const MAX_POLL_MS = 128;
 
@@ -46,10 +52,10 @@ export function freeBuffersEarly(): void {
   let lowBytes = bufferBytes();
   let lastBytes = lowBytes;
   const poll = (lastDelayMs: number): void => {
-    const bytes = bufferBytes();
+    const { external_memory: bytes, used_heap_size: heapBytes } = getHeapStatistics();
     const isBusy = Math.abs(bytes - lastBytes) > YOUNG_BUFFER_BYTES / 8;
-    // While V8 marks in steps, a forced collection would finish the marking in one long pause.
-    if (!isMarking() && bytes > lowBytes + YOUNG_BUFFER_BYTES) {
+    // While V8 marks in steps, a forced collection would finish the marking in one pause.
+    if (bytes > lowBytes + YOUNG_BUFFER_BYTES && heapBytes <= MAX_FORCED_HEAP_BYTES && !isMarking()) {
       gc({ type: "minor" });
       lowBytes = Infinity;
     }
@@ -63,15 +69,18 @@ export function freeBuffersEarly(): void {
 
 const bufferBytes = (): number => getHeapStatistics().external_memory;
 
-/** Returns a function that tells whether a full collection is under way. A PerformanceObserver would be told late. */
+/**
+ * Returns a function that tells whether a full collection is under way, up to two turns late. A GCProfiler would tell
+ * at once, but each one that was stopped goes on recording until a full collection frees it.
+ */
 function watchMarking(): () => boolean {
-  const profiler = new GCProfiler();
   let isMarking = false;
-  profiler.start();
-  return () => {
-    for (const { gcType } of profiler.stop().statistics)
-      if (gcType === "IncrementalMarking" || gcType === "MarkSweepCompact") isMarking = gcType === "IncrementalMarking";
-    profiler.start();
-    return isMarking;
-  };
+  new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) {
+      const { kind } = (entry as unknown as { detail: { kind: number } }).detail;
+      if (kind === constants.NODE_PERFORMANCE_GC_INCREMENTAL) isMarking = true;
+      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) isMarking = false;
+    }
+  }).observe({ type: "gc" });
+  return () => isMarking;
 }

@@ -15,5 +15,5 @@ export { freeGradually } from "./free-gradually.js";
 export { openAuditLog, type ProcessAuditLog } from "./audit-log.js";
 export { maxOpenFiles } from "./open-files.js";
 export { requireNode } from "./node-version.js";
-export { exposeGc, freeBuffersEarly, limitHeapGrowth } from "./buffer-gc.js";
+export { MAX_FORCED_HEAP_BYTES, exposeGc, freeBuffersEarly, limitHeapGrowth } from "./buffer-gc.js";
 export { bypassesProxy } from "./no-proxy.js";

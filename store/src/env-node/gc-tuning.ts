@@ -3,7 +3,7 @@
  * keep its buffers for minutes.
  */
 import { setFlagsFromString } from "node:v8";
-import { exposeGc, freeBuffersEarly, limitHeapGrowth } from "@rhea/common/env-node";
+import { MAX_FORCED_HEAP_BYTES, exposeGc, freeBuffersEarly, limitHeapGrowth } from "@rhea/common/env-node";
 
 const POLL_MS = 5_000;
 /** Share of the time in which the event loop works, below which a pause of some tens of ms meets few requests. */
@@ -11,11 +11,6 @@ const IDLE_RATIO = 0.1;
 const GROWTH_BYTES = 24 << 20;
 /** Polls until a second collection, by which time results cached for retries have been dropped. */
 const AGAIN_AFTER = 5;
-/**
- * A forced collection stops the process for up to 4 ms per MiB, and after 600 ms its groups elect new leaders. Larger
- * heaps are left to V8, which marks in steps.
- */
-const MAX_HEAP_BYTES = 96 << 20;
 /**
  * Room for the young buffers between two minor collections, and for what is promoted meanwhile. With the usual room,
  * one keyspace's lists would cause several full collections a second, and all tenants would wait for them.
@@ -57,7 +52,7 @@ export function keepHeapSmall({ servesKeyspaces }: { readonly servesKeyspaces: b
   // alive until a full collection.
   if (servesKeyspaces) setFlagsFromString("--no-allocation-site-pretenuring");
   freeBuffersEarly();
-  const poll = idleCollector(MAX_HEAP_BYTES);
+  const poll = idleCollector(MAX_FORCED_HEAP_BYTES);
   let use = performance.eventLoopUtilization();
   setInterval(() => {
     const { utilization } = performance.eventLoopUtilization(use);

@@ -64,7 +64,7 @@ describe("declared data", function () {
       () => local.events.filter((line) => line.includes("corrected drift")).length === 2,
     );
     assert.match(await rheactl("apply -f -", both({})), /^1 .*managed by the local cluster's file/);
-    save(data("gone", { keyspaceName: "absent" }));
+    save(data("gone", { keyspaceName: "absent", sources: [] }));
     await cluster.until("the keyspace is missed", WAIT_MS, ({ problems }) => /gone: .*absent/.test(problems.join()));
     save();
     await cluster.ready(WAIT_MS);
@@ -107,7 +107,7 @@ describe("declared data", function () {
   it("rheactl writes nothing if a document may be for another cluster", async () => {
     const right = data("right", { data: { a: "1" } });
     assert.match(
-      await rheactl("apply -f -", [right, data("wrong", { clusterName: "prod" })]),
+      await rheactl("apply -f -", [right, data("wrong", { clusterName: "prod", sources: [] })]),
       /CLUSTER_MISMATCH.*prod, but this is demo/,
     );
     assert.match(await rheactl(`--pd ${cluster.status().pd.join()} apply -f -`, [right]), /pass --cluster-name/);

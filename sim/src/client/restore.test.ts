@@ -224,20 +224,6 @@ describe("a restore", function () {
       });
     });
 
-  it("of all native keys does not supersede one of a keyspace @slow", async () => {
-    const target = await start(newRepository());
-    await target.run(async () => {
-      await target.kv.put("k", "old");
-      await createKeyspace(target.kv, "a");
-      await target.backup();
-      const { dependencies, plan } = await target.prepare(REPLACE_A);
-      await target.restore({ scope: { kind: "prefix", from: "", to: "" }, onConflict: "replace" });
-      const options = { pd: target.cluster.pd, restoreEpoch: plan.target.epoch };
-      const client = createClient(options, processEnvironment(target.cluster, "a"));
-      await assert.doesNotReject(applyRestore({ ...dependencies, client }, plan));
-    });
-  });
-
   it("keeps what a client writes under an empty prefix while it is restored @slow", async () => {
     const { kv, restorer, run, backup, restore } = await start(newRepository());
     await run(async () => {

@@ -17,15 +17,23 @@ describe("the prefix of a namespace's name @slow", () => {
     const cluster = await startSmallCluster(context, options);
     const client = createClient({ pd: cluster.pd, timeoutMs: 50_000 }, processEnvironment(cluster, "c"));
     const finish = <T>(call: Promise<T>) => finishCall(cluster, 60_000, call);
+    let tenant = "east/1";
     const claim = (rule: ClaimRule, ...names: string[]) =>
-      finish(Promise.all(names.map((name) => claimPrefix(client, name, rule))));
+      finish(Promise.all(names.map((name) => claimPrefix(client, name, rule, tenant))));
     await finish(client.put("keys/a", ""));
     await finish(client.lock("locks/a", { leaseMs: 600_000 }).tryLock());
     await finish(client.getSequence("sequences/a", 1));
-    assert.deepEqual(await claim("ifUnused", "keys", "locks", "sequences", "key"), [false, false, false, true]);
-    assert.deepEqual(await claim("always", "keys"), [true]);
+    assert.deepEqual(await claim("ifUnused", "keys", "locks", "sequences", "key"), ["used", "used", "used", "own"]);
+    assert.deepEqual(await claim("always", "keys"), ["own"]);
     await finish(client.put("key/a", ""));
-    assert.deepEqual(await claim("never", "key", "keys", "locks", "empty"), [true, true, false, false]);
+    assert.deepEqual(await claim("never", "key", "keys", "locks", "empty"), ["own", "own", "used", "used"]);
+    tenant = "east/2";
+    assert.deepEqual(
+      [await claim("ifUnused", "key"), await claim("ifFirst", "keys", "locks")],
+      [["earlier"], ["earlier", "own"]],
+    );
+    tenant = "west/3";
+    assert.deepEqual(await claim("never", "key", "empty"), ["own", "used"]);
     const { failure } = await cluster.end({ operations: 0, completed: 0, close: () => client.close() });
     assert.equal(failure, undefined);
   }).timeout(60_000);

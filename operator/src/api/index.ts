@@ -25,12 +25,12 @@ export { routeDnsNames, routeSettings } from "./keyspace-routes.js";
 export {
   DEFAULT_MAX_USERS,
   boundProblem,
+  claimProblem,
   claimRule,
   grantProblem,
   isPrefixReserved,
   prefixProblem,
   teamPrefix,
-  usedPrefixMessage,
   wantedAccess,
 } from "./teams.js";
 export { commonAccess, commonGrants, isWithin, narrowSpec, type Access } from "./access.js";

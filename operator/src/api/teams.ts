@@ -54,8 +54,13 @@ function foreignGrants({ users = [] }: RheaClusterSpec, namespace: string): Gran
     .flatMap(({ grants }) => grants.filter(({ prefix }) => touches(namespace, prefix)));
 }
 
+/** Explains the result of a claim that has failed. */
+export function claimProblem(namespace: string, result: "used" | "earlier"): string {
+  return usedPrefixMessage(namespace, result === "used" ? "somebody else" : "an earlier namespace of this name");
+}
+
 /** `use` says for whom, and names no other team. */
-export function usedPrefixMessage(namespace: string, use = "somebody else"): string {
+function usedPrefixMessage(namespace: string, use: string): string {
   const own = teamPrefix(namespace);
   return `the cluster uses keys under ${own} for ${use}: use a namespace of another name, or have its owner add { namespace: ${namespace}, prefix: ${own} } to spec.dataGrants`;
 }

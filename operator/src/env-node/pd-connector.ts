@@ -41,7 +41,7 @@ export function connectNativeStore(target: PdTarget, files?: TlsFiles): DataStor
 /** Its calls fail soon, because a cluster's reconcile waits for them. */
 export function connectPrefixes(target: PdTarget): PrefixStore {
   const { client, close } = connectClient(target, { timeoutMs: TIMEOUT_MS });
-  return { claim: (namespace, rule) => claimPrefix(client, namespace, rule), close };
+  return { claim: (...request) => claimPrefix(client, ...request), close };
 }
 
 function connectClient(

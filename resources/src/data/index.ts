@@ -13,4 +13,4 @@ export type { Refusal } from "./refusal.js";
 export { RuleChecker, describeViolations } from "./rule-checker.js";
 export type { DataStore, KeyspaceTarget, Transaction } from "./store.js";
 export { previewData, syncData } from "./sync.js";
-export { claimPrefix, claimedPrefixes, type ClaimRule } from "./team-prefix.js";
+export { claimPrefix, claimedPrefixes, type ClaimResult, type ClaimRule } from "./team-prefix.js";

@@ -24,7 +24,7 @@ import {
   type RheaData,
   type RheaUser,
 } from "@rhea/resources";
-import { claimRule, dataGrantProblem, hasDataGrant, usedPrefixMessage, type DeclaredUser } from "../../api/index.js";
+import { claimProblem, claimRule, dataGrantProblem, hasDataGrant, type DeclaredUser } from "../../api/index.js";
 import { admitUsers } from "../../platforms/kubernetes/users/admit.js";
 
 /** Stands in for `spec.teams.maxQuota` if the files have no RheaCluster, unless a user asks for more. */
@@ -149,7 +149,7 @@ function admitAll(users: readonly Of<RheaUser>[], cluster: RheaClusterSpec, advi
 function dataProblem(data: RheaData, clusterKey: string, cluster: RheaClusterSpec): string | undefined {
   const { namespace = "" } = data.metadata ?? {};
   const needsClaim = data.spec.keyspaceName === undefined && !hasDataGrant(data, cluster);
-  const used = needsClaim && claimRule(cluster, namespace) === "never" ? usedPrefixMessage(namespace) : undefined;
+  const used = needsClaim && claimRule(cluster, namespace) === "never" ? claimProblem(namespace, "used") : undefined;
   return dataGrantProblem(data, clusterKey, cluster, true) ?? used;
 }
 

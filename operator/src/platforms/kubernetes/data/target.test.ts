@@ -92,7 +92,7 @@ describe("a RheaData of a team", () => {
     const labels = TEAMS.namespaceSelector.matchLabels;
     for (const name of ["shop", "shared", "prices", "old"]) fixture.namespaces.set(name, { metadata: { labels } });
     fixture.namespaces.set("stranger", {});
-    const prefixes = { used: new Set(["prices", "old"]), recorded: new Set<string>(), isDown: false };
+    const prefixes = { used: new Set(["prices", "old"]), recorded: new Map<string, string>(), isDown: false };
     const inventory = {
       sequence: 1,
       generation: 1,
@@ -121,6 +121,11 @@ describe("a RheaData of a team", () => {
     const results = await Promise.all(cases.map((each) => resultOf(each.split(" "))));
     assert.deepEqual(results, ["found", "NotGranted", "NotGranted", "NotGranted", "NotGranted", "ClusterNotReady"]);
     assert.deepEqual([await resultOf(["prices", "prices/"]), await resultOf(["old", "old/"])], ["NotGranted", "found"]);
+    // Not even an inventory of the same name gives a later namespace the keys.
+    prefixes.used.add("shop");
+    records.set(".rheadata/shop/@a", Buffer.from(JSON.stringify({ ...inventory, manager: managerOf("shop") })));
+    fixture.namespaces.set("shop", { metadata: { labels, uid: "later" } });
+    assert.equal(await resultOf(["shop", "shop/"]), "NotGranted");
   });
 });
 

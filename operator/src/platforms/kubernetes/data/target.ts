@@ -6,6 +6,7 @@
  */
 import { managerIn, type DataConnections, type StoreAddress } from "@rhea/resources/data";
 import {
+  claimProblem,
   claimRule,
   clusterNamespaceOf,
   dataGrantProblem,
@@ -13,7 +14,6 @@ import {
   isCrossNamespace,
   keyspaceNameOf,
   teamPrefix,
-  usedPrefixMessage,
 } from "../../../api/index.js";
 import { keyOf, objectKey } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
@@ -145,9 +145,9 @@ async function claimed(
     return problem("ClusterNotReady", `it is not known yet whether ${teamPrefix(namespace)} is in use: ${claim.why}`);
   // The keys may be its own, from before the cluster kept records of teams' prefixes.
   const { store } = deps.connections.open(objectKey(data), target);
-  if ((await managerIn(store, { name: keyOf(data).name, prefix: data.spec.prefix })) === managerOf(namespace))
-    return target;
-  return problem("NotGranted", usedPrefixMessage(namespace));
+  const ref = { name: keyOf(data).name, prefix: data.spec.prefix };
+  if (claim.kind === "used" && (await managerIn(store, ref)) === managerOf(namespace)) return target;
+  return problem("NotGranted", claimProblem(namespace, claim.kind));
 }
 
 function roleProblem(

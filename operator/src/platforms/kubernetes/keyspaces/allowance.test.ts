@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { keyspaceNameOf, type RheaKeyspaceSpec } from "../../../api/index.js";
+import { RESOURCES } from "../../../kube/index.js";
 import { CLUSTERS } from "../deps.js";
 import { TEAMS } from "../users/testing/teams-fixture.js";
 import { KEYSPACES } from "./observed.js";
@@ -35,6 +36,39 @@ describe("the keyspaces of a team", () => {
     assert.equal(await create("shop", "c"), "Ready");
     assert.equal(infoOf("shop", "c")?.settings?.quotaBytes, 24 * MI);
     assert.equal(await create("shop", "d"), "QuotaNotAllowed");
+  });
+
+  describe("that outlive their namespace", () => {
+    const labels = TEAMS.namespaceSelector.matchLabels;
+    /** Releases the keyspace of `shop/a`, and declares it again once these namespaces have new UIDs. */
+    async function declareAgain(...renewed: string[]) {
+      const { fixture, create, infoOf } = await start();
+      await create("shop", "a");
+      const { metadata, spec } = fixture.object("a", "shop")!;
+      fixture.api.put(KEYSPACES, { metadata: { ...metadata, deletionTimestamp: "2026-05-01T12:00:00Z" }, spec });
+      assert.equal(await fixture.reconcile("a", "shop"), "released");
+      for (const name of ["a-etcd", "a-etcd-issuer"]) await fixture.remove(RESOURCES.secrets, name, "shop");
+      for (const name of renewed) fixture.namespaces.set(name, { metadata: { labels, uid: "new" } });
+      fixture.api.put(KEYSPACES, { metadata: { namespace: "shop", name: "a", uid: "new", generation: 1 }, spec });
+      return { fixture, reconcile: () => fixture.reconcile("a", "shop"), info: () => infoOf("shop", "a") };
+    }
+
+    it("go to a later namespace of its name only if the cluster names it", async () => {
+      const { fixture, reconcile, info } = await declareAgain("shop");
+      fixture.prefixes.isDown = true;
+      assert.equal(await reconcile(), "Preparing");
+      fixture.prefixes.isDown = false;
+      fixture.monotonicMs += 5_000;
+      assert.equal(await reconcile(), "NamespaceNotAllowed");
+      assert.deepEqual([info()?.owner, info()?.settings?.clientCas?.certificates], ["", []]);
+      fixture.api.edit(CLUSTERS, "demo", { spec: { etcd: { allowedNamespaces: ["shop"] } } });
+      assert.equal(await reconcile(), "Ready");
+    });
+
+    it("are adopted in the same namespace, and by name in another Kubernetes cluster", async () => {
+      for (const renewed of [[], ["shop", "kube-system"]])
+        assert.equal(await (await declareAgain(...renewed)).reconcile(), "Ready");
+    });
   });
 
   it("cannot both take what is left", async () => {

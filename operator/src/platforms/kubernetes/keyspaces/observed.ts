@@ -16,6 +16,7 @@ import type { Caches } from "../deps.js";
 import { authoritiesOf } from "../observe/shared-pd.js";
 import { isSubset } from "../subset.js";
 import { areTeamsPaused } from "../users/spec-in-force.js";
+import type { Claim } from "../users/team-user.js";
 
 /** A RheaKeyspace as the API server keeps it. */
 export interface RheaKeyspaceObject extends KubeObject {
@@ -72,6 +73,8 @@ export interface ObservedKeyspace {
   readonly isTeam: boolean | undefined;
   /** Set while a team's keyspace is to be created or to grow. */
   readonly allowance?: Allowance;
+  /** Set for a team's keyspace that exists. */
+  readonly claim?: Claim;
 }
 
 /** The cluster's `teams.maxQuota`, and the quotas of the namespace's other keyspaces by name, in bytes. */

@@ -136,6 +136,8 @@ function planKeyspaceItself(observed: ObservedKeyspace, cluster: ObservedCluster
     );
   }
   const { info } = lookup;
+  const refusal = adoptionRefusal(observed, info);
+  if (refusal !== undefined) return refusal;
   if (recordedId !== undefined && recordedId !== String(info.id))
     return isRestoredCopy(object, cluster, info)
       ? { kind: "addFinalizer", id: info.id }
@@ -155,6 +157,16 @@ function planKeyspaceItself(observed: ObservedKeyspace, cluster: ObservedCluster
     checkRevocation(observed) ??
     excess ??
     readinessOf(info, cluster)
+  );
+}
+
+function adoptionRefusal({ object, claim }: ObservedKeyspace, info: KeyspaceInfo): Readiness | undefined {
+  if (claim === undefined || claim.kind === "own" || info.owner === ownerText(object)) return undefined;
+  if (claim.kind === "unknown")
+    return readiness("Preparing", `it is not known yet whose the keyspace is: ${claim.why}`);
+  return readiness(
+    "NamespaceNotAllowed",
+    `keyspace ${info.name} belongs to an earlier namespace of this name: use another name, or have the cluster's owner add the namespace to spec.etcd.allowedNamespaces`,
   );
 }
 

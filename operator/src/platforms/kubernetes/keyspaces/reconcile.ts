@@ -7,12 +7,12 @@
 import { RheaError } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf } from "../../../api/index.js";
 import { gateOf } from "../../../backup/index.js";
-import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
+import { RESOURCES, keyOf, objectKey, type KubeObject, type Resource } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import { gatherObjects, type ClusterObjects } from "../observe/cluster-objects.js";
 import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from "../deps.js";
-import { describeError } from "../observe/pd-connection.js";
+import { describeError, targetOf } from "../observe/pd-connection.js";
 import { Writer, abortsReconcile, isNamespaceTerminating } from "../execute/writer.js";
 import { objectsInForce } from "../users/spec-in-force.js";
 import { withAllowance, type Turns } from "./allowance.js";
@@ -23,6 +23,7 @@ import {
   KEYSPACES,
   REASONS,
   observeCluster,
+  ownerText,
   readiness,
   type Lookup,
   type ObservedKeyspace,
@@ -49,7 +50,7 @@ export interface ClusterSource {
 /** The dependencies of the RheaKeyspace reconciler. */
 export interface KeyspaceDeps extends Pick<
   PlatformDeps,
-  "kube" | "caches" | "clock" | "rng" | "logger" | "events" | "isLeader" | "settings" | "teams"
+  "kube" | "caches" | "clock" | "rng" | "logger" | "events" | "isLeader" | "settings" | "teams" | "connectPrefixes"
 > {
   readonly turns: Turns;
   /** The cache of RheaKeyspaces. */
@@ -96,7 +97,8 @@ export async function reconcileKeyspace(
   const names = keyspaceSecretNames(object);
   const cached = (secret: string) => deps.caches.secrets.store.get(`${namespace}/${secret}`);
   const secrets = { client: cached(names.client), issuer: cached(names.issuer) };
-  const observed = await bounded(context, observe(deps, cluster, { object, lookup, secrets }));
+  const complete = async (seen: ObservedKeyspace) => withClaim(deps, cluster, await bounded(context, seen));
+  const observed = await complete(observe(deps, cluster, { object, lookup, secrets }));
   // After a restart of the operator, a keyspace stays Ready until the labels of its namespace have arrived.
   if (observed.isTeam === undefined && isCrossNamespace(object) && isSettled(object))
     return { requeueAfterMs: WAITING_MS };
@@ -105,7 +107,7 @@ export async function reconcileKeyspace(
     if (next.kind === "readiness") return await reportStatus(context, observed, next);
     const run = async () => {
       const fresh = await observeUncached(deps, context, observed, cluster);
-      return fresh === undefined ? { requeueAfterMs: WAITING_MS } : runSteps(context, await bounded(context, fresh));
+      return fresh === undefined ? { requeueAfterMs: WAITING_MS } : runSteps(context, await complete(fresh));
     };
     return await (observed.isTeam === true ? deps.turns.take(namespace, run) : run());
   } catch (error) {
@@ -125,6 +127,25 @@ async function bounded({ admin, limits }: StepContext, observed: ObservedKeyspac
     if (limits.signal.aborted) throw error;
     return { ...observed, lookup: { kind: "unknown", why: describeError(RheaError.from(error)) } };
   }
+}
+
+/** Records the namespace of a team's keyspace, so that a later namespace of its name cannot adopt it. */
+async function withClaim(
+  { teams, clock, connectPrefixes, clustersIn }: KeyspaceDeps,
+  objects: ClusterObjects | undefined,
+  observed: ObservedKeyspace,
+): Promise<ObservedKeyspace> {
+  const { object, cluster, lookup, isTeam } = observed;
+  const source = clustersIn(clusterNamespaceOf(object));
+  if (isTeam !== true || !isCrossNamespace(object) || lookup.kind !== "found") return observed;
+  if (teams === undefined || connectPrefixes === undefined || objects === undefined || source === undefined)
+    return observed;
+  const isNamed = cluster?.allowedNamespaces.includes(keyOf(object).namespace ?? "") === true;
+  const rule = isNamed || lookup.info.owner === ownerText(object) ? "always" : "ifFirst";
+  const claims = teams.claimsOf(objects.key, objects.identity.uid);
+  const connect = () => connectPrefixes(targetOf(source, objects, { view: undefined, pdFailures: 0 }));
+  if (cluster?.isPaused === false) await claims.refresh(new Map([[objectKey(object), rule]]), clock, connect);
+  return { ...observed, claim: claims.of(objectKey(object)) };
 }
 
 function isReleased({ metadata }: RheaKeyspaceObject): boolean {

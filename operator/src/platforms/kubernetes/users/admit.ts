@@ -12,6 +12,7 @@ import { QUOTAS_LEVEL, USER_LIMITS, User, userProblem } from "@rhea/proto";
 import {
   DEFAULT_MAX_USERS,
   boundProblem,
+  claimProblem,
   commonAccess,
   grantProblem,
   isPrefixReserved,
@@ -21,7 +22,6 @@ import {
   quantityBytes,
   revocationTimeMs,
   teamPrefix,
-  usedPrefixMessage,
   wantedAccess,
   type Access,
   type RheaClusterSpec,
@@ -132,8 +132,9 @@ function admit(
   const access = wantedAccess(object.spec, namespace, teams);
   if (before !== undefined) roster.narrow(before, access);
   const claim: Claim = holders.has(namespace) ? { kind: "own" } : claimOf(namespace);
-  const used = { reason: "PrefixReserved", message: usedPrefixMessage(namespace) };
-  const refusal = boundProblem(access, namespace, cluster, teams) ?? (claim.kind === "used" ? used : undefined);
+  const isRefused = claim.kind === "used" || claim.kind === "earlier";
+  const used = isRefused ? { reason: "PrefixReserved", message: claimProblem(namespace, claim.kind) } : undefined;
+  const refusal = boundProblem(access, namespace, cluster, teams) ?? used;
   const identity = { name: before?.name ?? newName(), uid, namespace, sinceMs: before?.sinceMs ?? wallMs };
   const grants = access.grants.filter((grant) => claim.kind === "own" || !isOwn(namespace, grant));
   const user = { ...identity, ...access, grants, ...shareOf(namespace, teams) };

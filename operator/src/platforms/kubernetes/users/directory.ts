@@ -76,7 +76,7 @@ export class TeamDirectory {
   claimsOf(clusterKey: string, uid: string): PrefixClaims {
     const known = this.#claims.get(clusterKey);
     if (known?.uid === uid) return known.claims;
-    const claims = new PrefixClaims();
+    const claims = new PrefixClaims((namespace) => this.#tenantOf(namespace));
     this.#claims.set(clusterKey, { uid, claims });
     return claims;
   }
@@ -97,6 +97,13 @@ export class TeamDirectory {
     else this.#reports.set(clusterKey, reports);
     for (const key of new Set([...reports.keys(), ...(before?.keys() ?? [])]))
       if (before?.get(key)?.version !== reports.get(key)?.version) this.#watcherOf(key.split("/")[0])?.queue(key);
+  }
+
+  /** Kubernetes has no ID of its own, so the UID of kube-system stands for it. */
+  #tenantOf(namespace: string): string | undefined {
+    const { store, hasSynced } = this.#namespaces;
+    if (!hasSynced || !store.has(namespace)) return undefined;
+    return ["kube-system", namespace].map((name) => store.get(name)?.metadata?.uid).join("/");
   }
 
   #watcherOf(namespace: string | undefined): Watched | undefined {

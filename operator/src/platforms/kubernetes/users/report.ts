@@ -47,9 +47,13 @@ export async function pollClaims(deps: PlatformDeps, objects: ClusterObjects, st
     [...objects.pods.store.values()].some(isRheaReady);
   if (teams === undefined || connectPrefixes === undefined || spec.teams === undefined || !isServing) return;
   const holders = holdersOf(previousUsers(deps, objects, state));
+  const ruleOf = (namespace: string) => {
+    const rule = claimRule(spec, namespace);
+    return rule !== "always" && holders.has(namespace) ? "ifFirst" : rule;
+  };
   const rules = [...new Set(teams.usersOf(objects.key).map((user) => user.metadata?.namespace ?? ""))]
     .filter((namespace) => teams.isTeam(spec.teams, namespace) === true)
-    .map((namespace) => [namespace, holders.has(namespace) ? "always" : claimRule(spec, namespace)] as const);
+    .map((namespace) => [namespace, ruleOf(namespace)] as const);
   const connect = () => connectPrefixes(targetOf(deps, objects, state));
   await teams.claimsOf(objects.key, objects.identity.uid).refresh(new Map(rules), clock, connect);
 }

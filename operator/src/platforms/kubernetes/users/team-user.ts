@@ -1,4 +1,5 @@
 /** An admitted RheaUser, and its record on the Secret of its certificate, which no team can write. */
+import type { ClaimResult } from "@rhea/resources/data";
 import type { Access, DeclaredUser, RheaUserSpec, RheaUserStatus } from "../../../api/index.js";
 import { RESOURCES, type KubeObject, type Resource, type Secret } from "../../../kube/index.js";
 
@@ -18,8 +19,8 @@ export interface TeamUser extends Access, Required<Pick<DeclaredUser, "name" | "
   readonly sinceMs: number;
 }
 
-/** Whose the keys under the prefix of a namespace's name are. `used`: somebody else's. */
-export type Claim = { readonly kind: "own" | "used" } | { readonly kind: "unknown"; readonly why: string };
+/** Whose the keys under the prefix of a namespace's name are, or those of its keyspace. */
+export type Claim = { readonly kind: ClaimResult } | { readonly kind: "unknown"; readonly why: string };
 
 const RECORD_ANNOTATION = "rheakv.io/team-user";
 

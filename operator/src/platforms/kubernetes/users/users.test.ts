@@ -170,6 +170,37 @@ describe("a RheaUser @slow", () => {
     assert.match(fixture.health(APP), /^Ready/);
   });
 
+  for (const isRestarted of [false, true])
+    it(`gets the keys of an earlier namespace of its name only by a grant${isRestarted ? ", under another operator" : ""}`, async () => {
+      const fixture = await withApp();
+      fixture.prefixes.used.add("billing");
+      fixture.users.store.clear();
+      fixture.namespaces.store.clear();
+      fixture.apply(APP);
+      if (isRestarted) fixture.restartOperator();
+      await fixture.settle();
+      assert.match(fixture.health(APP), /^Stalled PrefixReserved: .*an earlier namespace of this name.*dataGrants/);
+      assert.deepEqual(fixture.names(), []);
+      for (const dataGrants of [[{ namespace: "billing", prefix: "billing/" }], []]) {
+        fixture.editCluster({ spec: { dataGrants } });
+        await fixture.settle();
+        assert.match(fixture.health(APP), /^Ready/);
+      }
+    });
+
+  it("gets the prefix of an earlier namespace that has left no keys, or was in another Kubernetes cluster", async () => {
+    const fixture = await withApp();
+    for (const hasMoved of [false, true]) {
+      fixture.users.store.clear();
+      fixture.namespaces.store.clear();
+      if (hasMoved) fixture.label("kube-system", {});
+      fixture.apply(APP);
+      await fixture.settle();
+      assert.match(fixture.health(APP), /^Ready/);
+      fixture.prefixes.used.add("billing");
+    }
+  });
+
   it("waits while the stores cannot tell whether its prefix is in use, unless its namespace has it", async () => {
     const fixture = await withApp();
     fixture.prefixes.isDown = true;

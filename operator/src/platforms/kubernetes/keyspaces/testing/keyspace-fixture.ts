@@ -20,6 +20,7 @@ import { buildSecret, secretTexts } from "../../../../specs/index.js";
 import { CLUSTERS } from "../../deps.js";
 import { containerWith, makeFixture, metadataOf } from "../../testing/platform-fixture.js";
 import { TeamDirectory } from "../../users/directory.js";
+import { prefixStore } from "../../users/testing/teams-fixture.js";
 import { Turns } from "../allowance.js";
 import { Connections } from "../connections.js";
 import { KEYSPACES } from "../observed.js";
@@ -40,6 +41,7 @@ export class KeyspaceFixture {
   readonly events: string[] = [];
   readonly rng = createRandom(1);
   wallMs = Date.parse("2026-05-01T12:00:00Z");
+  monotonicMs = 0;
   /** The keyspaces of the cluster, by name. */
   readonly infos = new Map<string, KeyspaceInfo | undefined>();
   isSilent = false;
@@ -50,6 +52,7 @@ export class KeyspaceFixture {
   stale: ReturnType<KeyspaceFixture["object"]>;
   readonly namespaces = new Map<string, KubeObject>();
   readonly teams = new TeamDirectory({ store: this.namespaces, hasSynced: true });
+  readonly prefixes = { used: new Set<string>(), recorded: new Map<string, string>(), isDown: false };
   readonly #deps = this.#makeDeps();
 
   /** The keyspace `a`. */
@@ -114,7 +117,7 @@ export class KeyspaceFixture {
 
   #makeDeps(): KeyspaceDeps {
     const { caches, kube: client } = this.api;
-    const clock = { monotonicMs: () => 0, wallMs: () => this.wallMs };
+    const clock = { monotonicMs: () => this.monotonicMs, wallMs: () => this.wallMs };
     const mergePatch = (resource: Resource<KubeObject>, key: ObjectKey, patch: KubeObject) =>
       this.api.get(resource, key.name, key.namespace)?.metadata?.resourceVersion === patch.metadata?.resourceVersion
         ? client.mergePatch(resource, key, patch)
@@ -137,6 +140,7 @@ export class KeyspaceFixture {
       settings: { defaultImage: "rhea:1" },
       keyspaces: { get: (key) => this.stale ?? this.object(key.split("/")[1], key.split("/")[0]) },
       teams: this.teams,
+      connectPrefixes: () => prefixStore(this.prefixes),
       turns: new Turns(),
       clustersIn: () => ({ caches, connections }),
     };

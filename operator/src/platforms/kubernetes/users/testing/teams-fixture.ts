@@ -1,8 +1,9 @@
 /** Runs the reconcilers of a serving cluster `ns/demo` and of its RheaUsers, over an API server and a PD in memory. */
 import assert from "node:assert/strict";
-import type { Admin } from "@rhea/client";
+import type { Admin, RheaClient } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import { QUOTAS_LEVEL, RevocationList, UserUsage, usersProblem, type Revocation, type UserInit } from "@rhea/proto";
+import { claimPrefix } from "@rhea/resources/data";
 import { createRandom } from "@rhea/testkit";
 import type { RheaClusterSpec, RheaUserSpec } from "../../../../api/index.js";
 import { describeCertificate } from "../../../../certificates/index.js";
@@ -30,14 +31,17 @@ export async function startTeams(spec: Partial<RheaClusterSpec> = {}): Promise<T
 
 export function prefixStore(state: TeamsFixture["prefixes"]): PrefixStore {
   const { used, recorded } = state;
-  return {
-    claim(namespace, rule) {
-      if (state.isDown) return Promise.reject(new RheaError("UNAVAILABLE", "no store responds"));
-      if (rule === "always" || (rule === "ifUnused" && !used.has(namespace))) recorded.add(namespace);
-      return Promise.resolve(recorded.has(namespace));
-    },
-    close: () => Promise.resolve(),
-  };
+  const client = {
+    get: (key: string) =>
+      state.isDown
+        ? Promise.reject(new RheaError("UNAVAILABLE", "no store responds"))
+        : Promise.resolve(recorded.get(key)),
+    put: (key: string, value: string) => Promise.resolve(recorded.set(key, value)),
+    scan: ({ prefix }: { prefix: string }) => Promise.resolve(used.has(prefix.slice(0, -1)) ? [{}] : []),
+    locks: () => [],
+    sequences: () => [],
+  } as unknown as RheaClient;
+  return { claim: (...request) => claimPrefix(client, ...request), close: () => Promise.resolve() };
 }
 
 export class TeamsFixture {
@@ -50,8 +54,8 @@ export class TeamsFixture {
     bytes: 0,
     updates: 0,
   };
-  /** The namespaces under whose prefix the cluster has keys, and those that it has recorded as teams'. */
-  readonly prefixes = { used: new Set<string>(), recorded: new Set<string>(), isDown: false };
+  /** The namespaces under whose prefix the cluster has keys, and its records of teams. */
+  readonly prefixes = { used: new Set<string>(), recorded: new Map<string, string>(), isDown: false };
   /** All calls to the API server, and how long each takes. */
   calls = 0;
   callMs = 0;
@@ -65,6 +69,7 @@ export class TeamsFixture {
   readonly #queue = new Set<string>();
   readonly #rng = createRandom(1);
   #uids = 0;
+  #namespaceUids = 0;
   #deps: PlatformDeps & { readonly teams: TeamDirectory };
 
   constructor(api: Fixture) {
@@ -77,7 +82,8 @@ export class TeamsFixture {
   }
 
   label(name: string, labels: Record<string, string> = TEAMS.namespaceSelector.matchLabels): void {
-    this.namespaces.store.set(name, { metadata: { name, labels } });
+    const { uid = `namespace-${++this.#namespaceUids}` } = this.namespaces.store.get(name)?.metadata ?? {};
+    this.namespaces.store.set(name, { metadata: { name, uid, labels } });
   }
 
   /** Creates or edits the RheaUser `namespace/name`. A new namespace is a team's. */

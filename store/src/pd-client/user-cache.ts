@@ -1,6 +1,6 @@
 /**
- * Caches each user's grants, quota and weight from PD on disk, so that users are served after a restart while PD is
- * down.
+ * Caches each user's grants, quota and weight from PD on disk, and who is over its quota, so that they hold after a
+ * restart while PD is down.
  */
 import type { Disk, Logger } from "@rhea/common";
 import type { AdmissionController, Tenant } from "@rhea/common/admission";
@@ -10,12 +10,15 @@ import { permissionsOf } from "../service/grants.js";
 import { quotaError } from "../service/quotas.js";
 import { CacheFile } from "./cache-file.js";
 
+const byName = (list: readonly UserUsage[]) => new Map(list.map((usage) => [usage.name, usage]));
+
 /** The users of the cluster; none before PD or the file has named any. */
 export class UserCache {
   readonly #file: CacheFile;
+  readonly #quotaFile: CacheFile;
   #permissions = new Map<string, Permissions>();
   #users: readonly User[] = [];
-  /** The last usage of those that PD has found over their quota. It is not persisted. */
+  /** The last usage of those that PD has found over their quota. */
   #overQuota = new Map<string, UserUsage>();
   #admission: AdmissionController | undefined;
   #tenants: readonly Tenant[] = [];
@@ -24,11 +27,13 @@ export class UserCache {
 
   constructor(disk: Disk, directory: string, logger: Logger) {
     this.#file = new CacheFile(disk, directory, "users.json", logger);
+    this.#quotaFile = new CacheFile(disk, directory, "over-quota.json", logger);
   }
 
   /** Loads the persisted value. */
-  load(): Promise<void> {
-    return this.#file.load((users) => this.#take(users as User[]));
+  async load(): Promise<void> {
+    await this.#quotaFile.load((list) => (this.#overQuota = byName(list as UserUsage[])));
+    await this.#file.load((users) => this.#take(users as User[]));
   }
 
   /**
@@ -63,7 +68,8 @@ export class UserCache {
 
   updateQuotas({ overQuota, undecided }: QuotaState): void {
     const kept = undecided.flatMap((name) => this.#overQuota.get(name) ?? []);
-    this.#overQuota = new Map([...kept, ...overQuota].map((usage) => [usage.name, usage]));
+    if (this.#overQuota.size + overQuota.length > 0) this.#quotaFile.save([...kept, ...overQuota]);
+    this.#overQuota = byName([...kept, ...overQuota]);
     this.#applyQuotas();
   }
 

@@ -23,6 +23,7 @@ export function nativeStore(client: RheaClient): DataStore {
       const options: CommitOptions & { [APPLIER]: string | undefined } = { [APPLIER]: applier };
       return (await transaction.commit(options)).ok;
     },
+    usage: async (prefix) => (await client.usage({ prefix, depth: 0 })).entries[0]?.bytes ?? 0,
     watch: async (prefix, signal) => changedKeys(await client.watch({ prefix, signal, atomic: false })),
     close: () => client.close(),
   };

@@ -11,6 +11,7 @@ export interface Refusal {
     | "SourceMissing"
     | "InvalidKey"
     | "TooLarge"
+    | "QuotaExceeded"
     | "Blocked"
     | "KeyExists"
     | "DataMissing"

@@ -40,6 +40,8 @@ export interface DataStore {
    * response, so false can also mean that the first attempt was applied: read and plan again.
    */
   commit(transaction: Transaction): Promise<boolean>;
+  /** The bytes under a prefix, as quotas count them. A keyspace enforces its own quota, and lacks this. */
+  usage?(prefix: string): Promise<number>;
   /** Resolves once no later change can be missed, with the keys that change. */
   watch(prefix: string, signal: AbortSignal): Promise<AsyncIterable<string>>;
   close(): Promise<void>;

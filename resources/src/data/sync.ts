@@ -5,7 +5,7 @@
  * the change itself, and the commit of a new plan. So whichever step fails, a manager is left to finish or undo it. An
  * object writes its keys in the last step and a deleted object in the first, so that history records both.
  */
-import { RheaError, type Rng } from "@rhea/common";
+import { RheaError, bytesText, type Rng } from "@rhea/common";
 import { HISTORY_LEVEL, asksForNothing, inventoryKey } from "@rhea/proto";
 import { managerIn } from "./owners.js";
 import { keysInvolved, planData, policyIntent } from "./plan.js";
@@ -24,6 +24,8 @@ interface SyncOptions {
   readonly rng: Rng;
   /** The object's own. By default, rules are checked without a pause. */
   readonly checker?: RuleChecker;
+  /** A change is refused if it would make the keys under this prefix outgrow `bytes`. */
+  readonly quota?: { readonly prefix: string; readonly bytes: number } | undefined;
   /**
    * Must return the newest desired state, not a cached one. It is called after the inventory is read, and the
    * transaction checks that inventory. So each commit carries a state that was read after the previous commit, and a
@@ -89,11 +91,30 @@ async function prepare(options: SyncOptions): Promise<Prepared | Refusal> {
     // A declaration that is already applied has passed this check.
     const isNew = desired.kind === "apply" && plan.transaction !== undefined && !plan.isDrift;
     const refused = isNew ? await checker.refusalOf(applier.prefix, desired) : undefined;
-    const policyChanges = refused ?? (await findPolicyChanges(store, input, plan));
+    const policyChanges =
+      refused ?? (await checkQuota(options, input, plan)) ?? (await findPolicyChanges(store, input, plan));
     return Array.isArray(policyChanges) ? { kind: "prepared", input, plan: { ...plan, policyChanges } } : policyChanges;
   } catch (error) {
     return refusalFor(error, desired);
   }
+}
+
+async function checkQuota(
+  { store, quota }: SyncOptions,
+  { values }: PlanInput,
+  { transaction }: DataPlan,
+): Promise<Refusal | undefined> {
+  if (quota === undefined || transaction === undefined) return undefined;
+  const sizeOf = (key: string, value?: Buffer) => (value === undefined ? 0 : Buffer.byteLength(key) + value.length);
+  let growth = 0;
+  for (const [key, value] of transaction.writes)
+    if (key.startsWith(quota.prefix)) growth += sizeOf(key, value) - sizeOf(key, values.get(key));
+  if (growth <= 0 || growth + ((await store.usage?.(quota.prefix)) ?? 0) <= quota.bytes) return undefined;
+  // The usage is left out, because the status would be rewritten whenever it changes.
+  return refusal(
+    "QuotaExceeded",
+    `with ${bytesText(growth)} more, the keys under ${quota.prefix} would exceed their quota of ${bytesText(quota.bytes)}: delete keys, or ask for a higher quota`,
+  );
 }
 
 async function findPolicyChanges(

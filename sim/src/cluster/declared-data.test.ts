@@ -13,6 +13,7 @@ import { randomSpec } from "./user.js";
 import { PD, ClusterSimulation } from "./simulation.js";
 
 const TEAM = "team";
+const LABELS = { team: "true" };
 const keyOf = (name: string) => ({ namespace: TEAM, name });
 
 class Simulation {
@@ -24,11 +25,11 @@ class Simulation {
   /** Runs once, between the plan and the commit of the next transaction. */
   beforeCommit: ((pause: (durationMs: number) => Promise<void>) => Promise<void>) | undefined;
 
-  constructor() {
+  constructor(spec: object = {}) {
     const { sim } = this;
     for (const index of [1, 2, 3]) sim.machines.add(`node-${index}`, undefined);
-    sim.server.create(RESOURCES.namespaces, { metadata: { name: TEAM } }, KUBECTL);
-    sim.spec = { ...randomSpec(sim, 0, 0), dataGrants: [{ namespace: TEAM, prefix: "team/" }] };
+    sim.server.create(RESOURCES.namespaces, { metadata: { name: TEAM, labels: LABELS } }, KUBECTL);
+    sim.spec = { ...randomSpec(sim, 0, 0), dataGrants: [{ namespace: TEAM, prefix: "team/" }], ...spec };
     for (const name of ["operator-a", "operator-b"]) this.#startOperator(name);
   }
 
@@ -137,6 +138,24 @@ class Simulation {
     });
   }
 }
+
+describe("a team's RheaData @slow", () => {
+  it("cannot grow beyond the namespace's quota, but can shrink", async () => {
+    // A real API server admits teams only with TLS, which the simulator lacks.
+    const fixture = new Simulation({ teams: { namespaceSelector: { matchLabels: LABELS }, maxQuota: "1Mi" } });
+    const apply = (name: string, length: number, reason: string) => {
+      fixture.declare(name, { data: { a: "x".repeat(length) } });
+      return fixture.reports(name, reason);
+    };
+    await apply("first", 600_000, "Applied");
+    assert.match(await apply("second", 600_000, "QuotaExceeded"), /team\/ would exceed their quota of 1.0 MiB/);
+    assert.equal(await fixture.stored("second"), "");
+    await fixture.finish(fixture.kv.put("team/other", Buffer.alloc(2 ** 20)));
+    await apply("first", 1, "Applied");
+    await fixture.finish(fixture.kv.delete("team/other"));
+    await fixture.reports("second", "Applied");
+  }).timeout(120_000);
+});
 
 describe("RheaData on Kubernetes @slow", function () {
   this.timeout(120_000);

@@ -98,13 +98,14 @@ async function sync(context: Context): Promise<Applied | Problem> {
   const { name, namespace = "" } = keyOf(object);
   const { prefix } = object.spec;
   const manager = managerOf(namespace);
-  const { succeeds } = target;
+  const { succeeds, quota } = target;
   const keepsDrift = target.isMirrored === true && object.status?.appliedGeneration === undefined;
   const apply = () =>
     syncData({
       store,
       rng,
       checker,
+      quota,
       applier: { name, namespace, prefix, manager, succeeds, keepsDrift },
       async loadDesired() {
         const desired = await readDesired(context, target);

@@ -39,6 +39,7 @@ export const REASONS = {
   KeyExists: "stalled",
   InvalidKey: "stalled",
   TooLarge: "stalled",
+  QuotaExceeded: "stalled",
   DataMissing: "stalled",
   InvalidPolicy: "stalled",
   RuleViolated: "stalled",

@@ -14,6 +14,7 @@ import {
   isCrossNamespace,
   keyspaceNameOf,
   teamPrefix,
+  type TeamsSpec,
 } from "../../../api/index.js";
 import { keyOf, objectKey } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
@@ -22,8 +23,10 @@ import type { Caches, DataConnectors, PlatformDeps } from "../deps.js";
 import { KEYSPACES, observeCluster, type ObservedCluster, type RheaKeyspaceObject } from "../keyspaces/observed.js";
 import { canPollPd, targetOf } from "../observe/pd-connection.js";
 import { isRheaReady } from "../observe/readiness.js";
+import { shareOf } from "../users/admit.js";
 import { PrefixClaims } from "../users/prefix-claims.js";
 import { objectsInForce } from "../users/spec-in-force.js";
+import type { TeamUser } from "../users/team-user.js";
 import { problem, type Problem, type RheaDataObject } from "./status.js";
 
 export interface TargetDeps extends Pick<
@@ -44,6 +47,8 @@ export interface Target extends StoreAddress {
   readonly isMirrored?: boolean;
   /** Whether a manager stands for this object's namespace at that cluster. */
   readonly succeeds?: (manager: string) => boolean;
+  /** A team's. Stores do not enforce it on the administrator's certificate. */
+  readonly quota?: TeamUser["sharedQuota"] | undefined;
 }
 
 /** This text is stored with the keys and compared for equality. Rewording it would block every applied RheaData. */
@@ -102,7 +107,8 @@ export async function findTarget(
     objectUid: metadata?.uid,
     connect,
   });
-  const native = found(pd.tls, () => deps.connectData.native(pd));
+  const quota = isTeam() === true ? quotaOf(object, teams) : undefined;
+  const native = { ...found(pd.tls, () => deps.connectData.native(pd)), quota };
   if (spec.keyspaceName === undefined) return claimed(deps, object, objects, native);
 
   const keyspace = await deps.kube.find(KEYSPACES, { ...keyOf(object), name: spec.keyspaceName }, { signal });
@@ -119,6 +125,10 @@ export async function findTarget(
   const addresses = ready.sort().map((name) => etcdAddress(objects, name));
   const target = { name: keyspaceNameOf(keyspace), addresses, tls: { ca: trust, cert, key: privateKey } };
   return found(target, () => deps.connectData.keyspace({ ...target, dial: pd.dial }));
+}
+
+function quotaOf(data: RheaDataObject, teams: TeamsSpec | undefined): Target["quota"] {
+  return teams && isCrossNamespace(data) ? shareOf(data.metadata?.namespace ?? "", teams).sharedQuota : undefined;
 }
 
 function etcdAddress({ identity }: ClusterObjects, store: string): string {

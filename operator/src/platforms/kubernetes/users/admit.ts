@@ -160,7 +160,7 @@ function admit(
   return waiting("RevocationPending", "no certificate is revoked yet: spec.revokeCertificatesBefore is in the future");
 }
 
-function shareOf(namespace: string, { maxQuota }: TeamsSpec): Pick<TeamUser, "sharedQuota"> {
+export function shareOf(namespace: string, { maxQuota }: TeamsSpec): Pick<TeamUser, "sharedQuota"> {
   return { sharedQuota: { prefix: teamPrefix(namespace), bytes: quantityBytes(maxQuota) } };
 }
 

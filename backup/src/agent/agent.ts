@@ -90,7 +90,7 @@ export class BackupAgent {
   /** The last chain that failed verification, and how many did in a row. */
   #damage: { chain: string; count: number } | undefined;
   #completedRounds = 0;
-  /** Rounds are chained on this promise, because a writer must not run two at once. It never rejects. */
+  /** Rounds are chained on this promise, because a writer must not run two at once. Only InvariantError rejects it. */
   #lastRound: Promise<Manifest | undefined> = Promise.resolve(undefined);
   #link: ArchiveHead["link"];
 
@@ -119,7 +119,7 @@ export class BackupAgent {
     };
   }
 
-  /** Resolves after `signal` is aborted. All failures are reported and retried. */
+  /** Resolves after `signal` is aborted. It throws InvariantError, and reports and retries all other failures. */
   async run(): Promise<void> {
     const { env, signal, intervalMs, readMetadata } = this.#options;
     const refreshMetadata = () =>

@@ -33,6 +33,7 @@ import { BlockPacker } from "./block-packer.js";
 import { MAX_CLOCK_STEP_MS, agreedTime } from "./cluster-clock.js";
 import { copyRegions } from "./copy-regions.js";
 import { findOrigin, newestManifest, pastOf, requireNotBehind } from "./history.js";
+import { checkContinuity } from "./invariants.js";
 import { planRegion, type RegionPlan } from "./plan-region.js";
 import { UploadQueue } from "./upload-queue.js";
 
@@ -216,6 +217,7 @@ export class ChainWriter {
       return objectRef(name, content);
     });
     const { updates, gaps } = await copyRegions(cut, plans, { packer, uploads: this.#uploads, onProgress });
+    checkContinuity({ updates, gaps }, plans, ranges);
     // Full copies are never inlined, because a later chain may reuse them after this manifest is deleted.
     const inline = packer.finish({ mayInline: !updates.some(({ isFullCopy }) => isFullCopy) });
     const revisions = cut.regions.map(({ revision }) => revision);

@@ -2,13 +2,14 @@
  * Copies regions' rows or changes from a consistent cut (a cluster-wide snapshot) into backup objects, as `planRegion`
  * decided.
  */
-import { RheaError } from "@rhea/common";
+import { InvariantError, RheaError } from "@rhea/common";
 import type { Cut, RowBlock } from "../cut/cut.js";
 import { byStart } from "../cut/key-ranges.js";
 import type { ManifestBody, RangeUpdate, StoredBlock } from "../repository/manifest.js";
 import { rangeState } from "../repository/range-map.js";
 import { readAhead } from "../repository/read-ahead.js";
 import type { BlockPacker } from "./block-packer.js";
+import { checkedBlocks } from "./invariants.js";
 import type { RegionPlan } from "./plan-region.js";
 import type { UploadQueue } from "./upload-queue.js";
 
@@ -53,7 +54,8 @@ export async function copyRegions(
   async function* read(plan: RegionPlan): AsyncGenerator<RowBlock> {
     if (plan.kind !== "copy" && plan.kind !== "changes") return;
     if (uploads.failure !== undefined) throw uploads.failure;
-    yield* cut.read(plan.region, plan.kind === "changes" ? plan.sinceRevision : undefined);
+    const blocks = cut.read(plan.region, plan.kind === "changes" ? plan.sinceRevision : undefined);
+    yield* checkedBlocks(blocks, plan.region, { isFullCopy: plan.kind === "copy" });
   }
   const totalBytes = plans.reduce((sum, { kind, region }) => sum + (kind === "copy" ? region.approximateBytes : 0), 0);
   let doneBytes = 0;
@@ -71,6 +73,7 @@ export async function copyRegions(
       }
       updates.push({ ...rangeState(region), isFullCopy: kind === "copy" || kind === "reuse", blocks });
     } catch (thrown) {
+      if (thrown instanceof InvariantError) throw thrown;
       gaps.push({ start: region.start, end: region.end, reason: RheaError.from(thrown).message });
     }
   }

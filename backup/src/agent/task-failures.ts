@@ -1,4 +1,4 @@
-import { RheaError, type Environment, type ErrorCode } from "@rhea/common";
+import { InvariantError, RheaError, type Environment, type ErrorCode } from "@rhea/common";
 
 const LOG_INTERVAL_MS = 60_000;
 
@@ -38,13 +38,14 @@ export class TaskFailures {
     return [...this.#failures.values()].map(({ message }) => message).join("; ");
   }
 
-  /** Runs `work`, and returns whether it succeeded. Never throws. */
+  /** Runs `work`, and returns whether it succeeded. Throws only InvariantError. */
   async attempt(task: string, work: () => Promise<void>): Promise<boolean> {
     try {
       await work();
       if (this.#failures.delete(task)) this.#env.logger.log("info", `${task} works again`);
       return true;
     } catch (thrown) {
+      if (thrown instanceof InvariantError) throw thrown;
       if (!this.#signal.aborted) this.#record(task, RheaError.from(thrown));
       return false;
     }

@@ -108,8 +108,8 @@ describe("a key's history", () => {
     let at = 0;
     const take = async () => {
       const [cut, rows = []] = [await cluster.take(), points[at]];
-      async function* read() {
-        yield { bytes: encodeRowBlock(rows), rowCount: rows.length };
+      async function* read({ start }: { start: string }) {
+        if (start === "") yield { bytes: encodeRowBlock(rows), rowCount: rows.length };
       }
       return { ...cut, read, regions: cut.regions.map((region) => ({ ...region, regionTimeMs: at })) };
     };

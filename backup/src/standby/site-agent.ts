@@ -89,8 +89,12 @@ export class SiteAgent {
     return { ...archiving, standby, ...(warning !== "" && { warning }) };
   }
 
-  /** Resolves after `signal` is aborted. All failures are reported and retried. */
-  async run(): Promise<void> {
+  /** Resolves after `signal` is aborted. It throws InvariantError, and reports and retries all other failures. */
+  run(): Promise<void> {
+    return Promise.race([this.#run(), this.#archiver.failure]);
+  }
+
+  async #run(): Promise<void> {
     const { env, signal, intervalMs, isStandby } = this.#options;
     const timer = env.scheduler.setTimer(RECORD_WAIT_MS, () => {
       if (!this.#isLoaded && isStandby !== true) this.#archiver.start();

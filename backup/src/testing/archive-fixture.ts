@@ -64,6 +64,7 @@ export function archiveFixture() {
     cluster,
     store,
     repository,
+    options,
     fault,
     logs,
     reads,

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
+import { mock } from "node:test";
 import * as fc from "fast-check";
 import { folderPerTest } from "@rhea/testkit";
 import { AtomicFolder } from "./atomic-folder.js";
@@ -67,11 +68,36 @@ describe("an atomic folder", () => {
     fs.closeSync(reader);
   });
 
-  it("can be read by other users, whatever the umask", async () => {
-    const umask = process.umask(0o077);
-    await writeOnce({ "d/a": "1" }).finally(() => process.umask(umask));
-    const modes = ["", "..rhea", "..data", "d", "d/a"].map((path) => fs.statSync(at("files", path)).mode & 0o777);
-    assert.deepEqual(modes, [0o755, 0o755, 0o755, 0o755, 0o644]);
+  /** The modes of the folder and of what is in it. */
+  async function modesWith(umask: number): Promise<number[]> {
+    const former = process.umask(umask);
+    await writeOnce({ "d/a": "1" }).finally(() => process.umask(former));
+    return ["", "..rhea", "..data", "d", "d/a"].map((path) => fs.statSync(at("files", path)).mode & 0o777);
+  }
+
+  it("keeps other users out of a folder that it makes", async () => {
+    assert.equal((await modesWith(0o022))[0], 0o700);
+  });
+
+  for (const [umask, directory, file] of [
+    [0o022, 0o755, 0o644],
+    [0o077, 0o700, 0o600],
+  ] as const)
+    it(`follows the umask ${umask.toString(8)} in an existing folder, such as a pod's volume`, async () => {
+      fs.mkdirSync(at("files"));
+      fs.chmodSync(at("files"), 0o777);
+      assert.deepEqual(await modesWith(umask), [0o777, directory, directory, directory, file]);
+    });
+
+  it("flushes the files of its first copy before it publishes them", async () => {
+    await using handle = await fs.promises.open(at(""));
+    const prototype = Object.getPrototypeOf(handle) as fs.promises.FileHandle;
+    const flushed = new Set<number>();
+    const spy = mock.method(prototype, "datasync", async function (this: fs.promises.FileHandle) {
+      if (!fs.existsSync(at("files/..data"))) flushed.add((await this.stat()).ino);
+    });
+    await writeOnce({ a: "1", "d/b": "1" }).finally(() => spy.mock.restore());
+    for (const path of ["a", "d/b"]) assert.ok(flushed.has(fs.statSync(at("files", path)).ino), path);
   });
 
   it("deletes no file that it did not write", async () => {

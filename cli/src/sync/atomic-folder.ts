@@ -45,23 +45,7 @@ function unless<T>(codes: readonly string[], operation: () => T): T | undefined 
 const MISSING = ["ENOENT", "ENOTDIR", "EISDIR"];
 const targetOf = (link: string): string | undefined => unless(["ENOENT", "EINVAL"], () => fs.readlinkSync(link));
 
-/** Whatever the umask, other users can enter the directories that it makes. An existing one keeps its mode. */
-function makeDirectory(path: string): void {
-  if (fs.existsSync(path)) return;
-  makeDirectory(dirname(path));
-  fs.mkdirSync(path);
-  fs.chmodSync(path, 0o755);
-}
-
-function writeNewFile(path: string, content: Buffer | string): void {
-  const file = fs.openSync(path, "wx");
-  try {
-    fs.fchmodSync(file, 0o644);
-    fs.writeFileSync(file, content);
-  } finally {
-    fs.closeSync(file);
-  }
-}
+const makeDirectory = (path: string): unknown => fs.mkdirSync(path, { recursive: true });
 
 async function flush(path: string): Promise<void> {
   await using file = await open(path);
@@ -90,8 +74,10 @@ export class AtomicFolder {
     const data = `${root}/${DATA}`;
     if (fs.lstatSync(data, { throwIfNoEntry: false }) !== undefined && !GENERATION.test(targetOf(data) ?? ""))
       throw new RheaError("INVALID_ARGUMENT", `${data} belongs to another program: give sync a folder of its own`);
+    makeDirectory(dirname(root));
+    // Values may be secrets. Whoever wants to share them makes the folder first.
+    fs.mkdirSync(root, { recursive: true, mode: 0o700 });
     makeDirectory(`${root}/${PRIVATE}`);
-    fs.chmodSync(`${root}/${PRIVATE}`, 0o755);
     const folder = new AtomicFolder(root, await lockDirectory(`${root}/${PRIVATE}`), warn);
     try {
       folder.#recover();
@@ -194,12 +180,10 @@ export class AtomicFolder {
     for (const path of directoriesOf(written.map(([one]) => one))) makeDirectory(inNext(path));
     const directory = `${PRIVATE}/${randomBytes(8).toString("hex")}`;
     const list = this.#at(`${directory}.json`);
-    for (const [path, content] of written) writeNewFile(inNext(path), content);
-    writeNewFile(list, JSON.stringify([...files.keys()]));
-    // A power failure must not turn good files into empty ones. The first copy has none to lose, and flushing it would
-    // take five times as long as writing it.
-    const replacements = this.#current === undefined ? [] : written.map(([path]) => inNext(path));
-    await forEachConcurrently([list, ...replacements], CONCURRENT_FLUSHES, flush);
+    for (const [path, content] of written) fs.writeFileSync(inNext(path), content, { flag: "wx" });
+    fs.writeFileSync(list, JSON.stringify([...files.keys()]), { flag: "wx" });
+    // A power failure must not leave empty files.
+    await forEachConcurrently([list, ...written.map(([path]) => inNext(path))], CONCURRENT_FLUSHES, flush);
     fs.renameSync(this.#at(NEXT), this.#at(directory));
     return { directory, files };
   }

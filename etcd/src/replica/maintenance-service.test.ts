@@ -4,38 +4,29 @@ import { AlarmResponse } from "@rhea/proto/etcd";
 import { Rig } from "../testing/test-cluster.js";
 
 describe("a keyspace without a quorum", () => {
-  it("gives a snapshot and a hash, also after a restart, but only when an election would be over", async () => {
+  it("gives a hash but no snapshot, also after a restart, and only when an election would be over", async () => {
     const rig = await Rig.start();
     await rig.at(1).must("Put", { key: "k" });
     await rig.rest();
     rig.log.elect(0);
-    assert.match((await rig.at(2).ask("Snapshot", {}, { timeoutMs: 1_000 })).error ?? "", /^4 /);
+    assert.match((await rig.at(2).ask("HashKV", {}, { timeoutMs: 1_000 })).error ?? "", /^4 /);
     rig.rebuild(2);
     await rig.time.advance(3_500);
-    await rig.at(2).must("Snapshot", {});
     await rig.at(2).must("HashKV", {});
-    assert.deepEqual(
-      rig.warnings.map((fields) => fields?.["revision"]),
-      [2],
-    );
+    assert.match((await rig.at(2).ask("Snapshot", {})).error ?? "", /^14 /);
   });
 
-  it("waits as long when it was at rest", async () => {
+  it("gives a snapshot that has waited for the next leader", async () => {
     const rig = await Rig.start();
-    for (const restMs of [250, 500, 750, 1_000]) {
-      rig.log.elect(1);
-      await rig.at(1).must("Put", { key: "k" });
-      await rig.time.advance(restMs);
-      rig.log.elect(0);
-      await rig.time.advance(2_700);
-      const call = rig.at(2).begin("Snapshot", {});
-      rig.log.elect(1);
-      assert.equal((await call.answer()).error, undefined);
-    }
-    assert.deepEqual(rig.warnings, []);
+    await rig.at(1).must("Put", { key: "k" });
+    rig.log.elect(0);
+    await rig.time.advance(2_700);
+    const call = rig.at(2).begin("Snapshot", {});
+    rig.log.elect(1);
+    assert.equal((await call.answer()).error, undefined);
   });
 
-  it("gives them to root alone @slow", async () => {
+  it("gives a hash to root alone, as it gave a snapshot @slow", async () => {
     const rig = await Rig.start();
     const caller = rig.at(2);
     for (const name of ["root", "guest"]) await caller.must("UserAdd", { name, password: "p" });
@@ -43,9 +34,11 @@ describe("a keyspace without a quorum", () => {
     await caller.must("AuthEnable", {});
     const root = await caller.must("Authenticate", { name: "root", password: "p" });
     const guest = await caller.must("Authenticate", { name: "guest", password: "p" });
-    rig.log.elect(0);
-    await rig.time.advance(3_500);
     for (const name of ["Snapshot", "HashKV"] as const) {
+      if (name === "HashKV") {
+        rig.log.elect(0);
+        await rig.time.advance(3_500);
+      }
       assert.match((await caller.ask(name, {})).error ?? "", /user name is empty/);
       assert.match((await caller.ask(name, {}, { token: guest.token })).error ?? "", /permission denied/);
       await caller.must(name, {}, { token: root.token });

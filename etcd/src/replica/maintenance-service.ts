@@ -145,20 +145,12 @@ export function* defragment(context: CallContext): Work<Reply> {
   return context.reply(HeaderResponse, {});
 }
 
-/**
- * Requires root, but no quorum if there is no leader, so that a survivor's data can be saved. Returns true in that
- * case, where the data may be stale.
- */
-function* beginWithoutQuorum(context: CallContext): Work<boolean> {
+/** Needs no quorum if there is no leader, so that survivors can be compared. The response names its revision. */
+export function* hash(context: CallContext, request: Uint8Array): Work<Reply> {
+  const requested = decode(HashKVRequest, request).revision;
   const { replica, outbox } = context;
   const isLeaderless = replica.health.isLeaderless && !(yield* waitFor(replica.health.checkIsolation()));
   (yield* isLeaderless ? replica.prepareMemberCall(outbox.call) : context.begin()).requireRoot();
-  return isLeaderless;
-}
-
-export function* hash(context: CallContext, request: Uint8Array): Work<Reply> {
-  const requested = decode(HashKVRequest, request).revision;
-  yield* beginWithoutQuorum(context);
   return yield* withRangeSlot(context, hashAt(context, requested));
 }
 
@@ -228,12 +220,10 @@ async function clientUrlOf({ replica, outbox }: CallContext, storeId: number, sh
   return caller?.authority === "" && replica.name !== DEFAULT_KEYSPACE ? "" : sharedUrl;
 }
 
+/** Linearizable, unlike etcd's, because nothing would tell a backup job that its file lacks acknowledged writes. */
 export function* snapshot(context: CallContext): Work<Reply> {
   const { replica, outbox } = context;
-  if (yield* beginWithoutQuorum(context)) {
-    const fields = { keyspace: replica.name, revision: replica.state.revision };
-    replica.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
-  }
+  (yield* context.begin()).requireRoot();
   // Rows and in-memory state agree only between entries.
   while (replica.isApplying) yield replica.applyPrefetch;
   if (replica.snapshots >= SNAPSHOT.maxConcurrent) throw ERRORS.tooManyRequests;

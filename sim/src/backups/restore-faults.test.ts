@@ -58,7 +58,7 @@ async function createKeyspace({ admin: { keyspaces } }: RheaClient, name: string
   await keyspaces.open(created, 2 + count);
 }
 
-/** Archives a base, and an increment that changes every kind of row. Returns both points. */
+/** Archives a base, and an increment that changes every kind of row. Returns both points and a watch position. */
 async function archive(repository: Repository) {
   const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
   for (const key of ["k2", "k4", "k6", "k8"]) assert.ok(await splitAt(cluster, key));
@@ -80,7 +80,12 @@ async function archive(repository: Repository) {
     await client.admin.keyspaces.delete((await client.admin.keyspaces.describe("large"))!);
     while ((await client.admin.keyspaces.describe("large")) !== undefined) await sleep(env.scheduler, 100);
     await createKeyspace(client, "large", KEYSPACES.large - 1_000);
-    return { earlier, later: await point() };
+    const later = await point();
+    const watch = await client.watch({ prefix: "k" });
+    await client.put("k1", "lost");
+    await watch[Symbol.asyncIterator]().next();
+    watch.close();
+    return { earlier, later, position: watch.position, clusterId: (await resolvePoint(repository)).clusterId };
   };
   return finishCall(cluster, LIMIT_MS, write());
 }
@@ -148,8 +153,8 @@ function startRestore(
   );
 }
 
-async function startTarget(seed: number, storeCount: number) {
-  const options = { storeCount, raft: RAFT, clusterId: 2, awaitRestore: () => true };
+async function startTarget(seed: number, storeCount: number, clusterId = 2) {
+  const options = { storeCount, raft: RAFT, clusterId, awaitRestore: () => true };
   const cluster = await startSmallCluster(createSimContext(seed), options);
   const client = createClient({ pd: cluster.pd }, processEnvironment(cluster, "c"));
   const finalDigest = async (): Promise<string> => {
@@ -237,6 +242,49 @@ describe("a restore under faults", function () {
     assert.equal(second.id, first.id);
     assert.ok(second.batches < KEYSPACES.large / KEYSPACE_LOAD_LIMITS.rows, `${second.batches} batches`);
     assert.equal(await finalDigest(), points.earlier.digest);
+  });
+
+  for (const [whose, idOffset, code] of [
+    ["the same ID", 0, "COMPACTED"],
+    ["another ID", 1, "CLUSTER_MISMATCH"],
+  ] as const)
+    it(`refuses a watch position of the lost cluster in a cluster with ${whose} @slow`, async () => {
+      const { cluster, client } = await startTarget(1, 3, points.clusterId + idOffset);
+      assert.deepEqual(await startRestore(cluster, repository, points.later.id, () => undefined), []);
+      await assert.rejects(finishCall(cluster, LIMIT_MS, client.watch({ from: points.position })), { code });
+    });
+
+  it("leaves no cache or watch position with the state from before a restore in place @slow", async () => {
+    const { cluster, client } = await startTarget(1, 3, points.clusterId);
+    const run = <T>(call: Promise<T>) => finishCall(cluster, LIMIT_MS, call);
+    await startRestore(cluster, repository, points.later.id, () => undefined);
+    const cache = await run(client.cache({ prefix: "k1" }));
+    const watch = await run(client.watch({ key: "k1" }));
+    watch.close();
+    const lagBehind = (value: string) => (String(cache.get("k1")) === value ? "" : `k1 is not ${value}`);
+    assert.equal(lagBehind("new"), "");
+    // This margin raises no revision, so the restore's writes are ordinary events.
+    await startRestore(cluster, repository, points.earlier.id, () => undefined, 5);
+    const resumed = await run(client.watch({ from: watch.position }));
+    const event = await run(resumed[Symbol.asyncIterator]().next());
+    assert.equal(event.done !== true && String(event.value.value), "old");
+    resumed.close();
+    await cluster.until("the cache misses the event", () => lagBehind("old"));
+    await startRestore(cluster, repository, points.later.id, () => undefined, 1e12);
+    await assert.rejects(run(client.watch({ from: resumed.position })), { code: "COMPACTED" });
+    await cluster.until("the cache does not list again", () => lagBehind("new"));
+    cache.close();
+  });
+
+  it("replaces no keyspace if an object of the backup is missing @slow", async () => {
+    const { cluster, finalDigest } = await startTarget(1, 3);
+    await startRestore(cluster, repository, points.later.id, () => undefined);
+    const { ranges } = await resolvePoint(repository, { id: points.earlier.id });
+    const lost = ranges.find(({ start }) => start === keyspaceRange("large").start)?.blocks.at(-1)?.object.name;
+    const get = async (name: string) => (name === lost ? undefined : repository.store.get(name));
+    const damaged = { ...repository, store: { ...repository.store, get } };
+    assert.match(String(await startRestore(cluster, damaged, points.earlier.id, () => undefined)), /is missing/);
+    assert.equal(await finalDigest(), points.later.digest);
   });
 
   it("keeps the cluster closed if no quorum of replicas agrees @slow", async () => {

@@ -97,8 +97,6 @@ export interface Group {
   readonly term: number;
   readonly appliedIndex: number;
   readonly members: readonly GroupMember[];
-  /** The cluster's active feature level. It decides what may be proposed, never how a command is applied. */
-  readonly featureLevel: number;
   /** Whether the disks are too full for more data. */
   readonly isShortOfSpace: boolean;
   /** The group's time, ms: it never runs faster than real time, and no wall clock moves it. */
@@ -141,8 +139,6 @@ export interface Host extends Omit<Environment, "disk"> {
   readonly heapLimitBytes: number;
   /** Default: computed on the store's own thread. */
   readonly bcrypt?: Bcrypt | undefined;
-  /** The feature level in force, as this store knows it. */
-  featureLevel(): number;
   /** All that are known, this one too. */
   stores(): readonly KnownStore[];
   /** Resolves to true only if this store can prove that a keyspace has no region now. */

@@ -8,20 +8,18 @@ import { timesOf } from "./state/tokens.js";
 
 /** The default of etcd's `--auth-token-ttl`. */
 export const TOKEN_IDLE_MS = 300_000;
-/** From this level on, every replica dates its tokens. Until then, a new login may give one without a date. */
-const DATED_TOKENS_LEVEL = 13;
 /** Tokens are not verified here, so made-up ones count too. Beyond a limit, use does not extend further tokens. */
 const MAX_TOKENS = { ofKeyspace: 8_192, ofStore: 65_536 } as const;
 const SWEEP_MS = 10_000;
 
 export class TokenExpiry {
-  readonly #host: Pick<Host, "clock" | "featureLevel">;
+  readonly #host: Pick<Host, "clock">;
   /** The Unix time of the last use, by keyspace and the token's hash. */
   readonly #usedAtMs = new Map<string, Map<string, number>>();
   #count = 0;
   #sweptAtMs = 0;
 
-  constructor(host: Pick<Host, "clock" | "featureLevel">) {
+  constructor(host: Pick<Host, "clock">) {
     this.#host = host;
   }
 
@@ -35,8 +33,7 @@ export class TokenExpiry {
     const hash = createHash("sha256").update(token).digest("base64");
     const known = this.#usedAtMs.get(keyspace) ?? new Map<string, number>();
     const usedAtMs = known.get(hash);
-    const isExempt = times.issuedAtMs === 0 && this.#host.featureLevel() < DATED_TOKENS_LEVEL;
-    if (nowMs >= Math.max(times.issuedAtMs, usedAtMs ?? 0) + TOKEN_IDLE_MS && !isExempt) return false;
+    if (nowMs >= Math.max(times.issuedAtMs, usedAtMs ?? 0) + TOKEN_IDLE_MS) return false;
     if (usedAtMs === undefined) {
       if (known.size >= MAX_TOKENS.ofKeyspace || this.#count >= MAX_TOKENS.ofStore) return true;
       this.#count++;

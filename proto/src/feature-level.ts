@@ -16,26 +16,6 @@ export const FEATURE_LEVEL = 14;
 export const RESTORE_EPOCH_LEVEL = 14;
 /** Regions have policies and the history of keys, and entries name their author. */
 export const HISTORY_LEVEL = 14;
-/** Every store answers at a placeholder route. */
-export const PLACEHOLDERS_LEVEL = 13;
-/** A lock's row has the length of its lease. */
-export const LOCK_LEASE_LEVEL = 13;
-/** `rheactl restore` has `--bootstrap=check`. */
-export const RESTORE_CHECK_LEVEL = 13;
-/** A deleted keyspace leaves its revision for the next of that name. */
-export const FORMER_REVISION_LEVEL = 13;
-/** An update keeps its key's TTL, and a put with `must_exist` creates no key. */
-export const KEPT_TTLS_LEVEL = 13;
-/** A pack of puts may list their seqs, and a pack of gets may ask for revisions. */
-export const LISTED_PACKS_LEVEL = 13;
-/** An idempotency key's record knows its write's key, and a split bounds what it copies of keys and sessions. */
-export const ROUTED_KEYS_LEVEL = 13;
-/** Users have quotas and longer names, there may be over 200 of them, and stores measure their usage. */
-export const QUOTAS_LEVEL = 13;
-/** Replicas of keyspaces save their index in a file. */
-export const SAVED_INDEX_LEVEL = 13;
-/** A loading keyspace records the ID of its load. */
-export const LOAD_ID_LEVEL = 13;
 /** A leader refuses a command that would delete more because a field is unset. */
 export const EXPLICIT_DELETIONS_LEVEL = 14;
 /** A leader checks the prepare of a user that is over its quota. */
@@ -47,9 +27,9 @@ export const EXHAUSTED_SEQUENCES_LEVEL = 14;
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored
  * data may be of lower levels, which only the folder `legacy` names.
  */
-export const MIN_LEVEL = 12;
+export const MIN_LEVEL = 13;
 /** The first release that supports {@link MIN_LEVEL}. */
-export const MIN_RELEASE = "0.4.0";
+export const MIN_RELEASE = "0.5.0";
 
 /** The refusal of a process below {@link MIN_LEVEL}, with the upgrade step. */
 export function tooOldError(process: string): RheaError {

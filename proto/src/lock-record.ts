@@ -24,7 +24,7 @@ export interface LockRecord {
   readonly fencingToken: number;
   /** Region time at which the lease ends; the row's expiry is the same. */
   readonly endsAt: number;
-  /** The longest lease that the holder has asked for, with which a restore begins. From `LOCK_LEASE_LEVEL`. */
+  /** The longest lease that the holder has asked for, with which a restore begins. Absent in version 1. */
   readonly leaseMs?: number | undefined;
   readonly context: Uint8Array;
 }

@@ -12,7 +12,7 @@ interface Range {
   readonly end: string;
 }
 
-/** A gateway of 0.4.0 sends every user's idempotency claims to the region of the lowest key, "\0". */
+/** Every mask has this span, so each gap follows a span, whose position numbers its placeholder. */
 const LOWEST_KEYS: Range = { start: "", end: "\0\0" };
 /** Far above the ids that PD allocates. */
 const FIRST_PLACEHOLDER_ID = 2 ** 48;

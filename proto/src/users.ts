@@ -1,16 +1,11 @@
 /** What a list of native users may hold. PD enforces it, and clients and the operator check it before they send. */
-import { RheaError } from "@rhea/common";
 import { User, type Grant, type UserInit, type UserUsage } from "../gen/rhea.js";
-import { QUOTAS_LEVEL } from "./feature-level.js";
 import { weightProblem } from "./tenant-weight.js";
 
 /** `bytes` is of all users together, encoded, so that the list fits into one request. */
 export const USER_LIMITS = { users: 2_000, bytes: 1_750_000, nameLength: 128, grants: 16, prefixBytes: 1_024 } as const;
-/** The most users below `QUOTAS_LEVEL`. */
-const FORMER_MAX_USERS = 200;
 
 const NAME = /^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9](?:[-a-z0-9]*[a-z0-9])?)*$/;
-const FORMER_NAME = /^[a-z](?:[-a-z0-9]{0,38}[a-z0-9])?$/;
 
 /** Why PD refuses this user, if it does. */
 export function userProblem(user: UserInit): string | undefined {
@@ -54,17 +49,6 @@ export function emptyPrefixProblem(
   return `user ${JSON.stringify(user.name.slice(0, 50))}: a prefix is empty, which grants all keys only with all_keys`;
 }
 
-/** Whether a PD member below `QUOTAS_LEVEL` would refuse the list, or drop a part of it. */
-export function needsQuotasLevel(users: readonly UserInit[]): boolean {
-  return users.length > FORMER_MAX_USERS || users.some((user) => hasQuota(user) || !FORMER_NAME.test(user.name ?? ""));
-}
-
-export function quotasLevelError(featureLevel: number): RheaError {
-  const what = `quotas, longer names and over ${FORMER_MAX_USERS} users require feature level ${QUOTAS_LEVEL}`;
-  const why = `the cluster is at ${featureLevel} until all its stores and PD members are upgraded`;
-  return new RheaError("VERSION_UNSUPPORTED", `${what}: ${why}`);
-}
-
 /** From this size on a prefix is seldom counted, because the standard error of the stores' sample is about 3%. */
 export const SAMPLED_PREFIX_BYTES = 128 << 20;
 
@@ -80,8 +64,6 @@ export function quotaUsedRatio({ bytes, quotaBytes, sharedBytes, sharedQuotaByte
   if (quotaBytes === 0 && sharedQuotaBytes === 0) return undefined;
   return Math.max(bytes / (quotaBytes || Infinity), sharedBytes / (sharedQuotaBytes || Infinity));
 }
-
-const hasQuota = ({ quotaBytes, sharedQuota }: UserInit): boolean => Boolean(quotaBytes) || Boolean(sharedQuota);
 
 /** The grants' prefixes, without any that lies within another. */
 export function outermostPrefixes(grants: readonly Grant[]): string[] {

@@ -131,7 +131,6 @@ class Rounds {
     const mix = new Mix({
       keys,
       random,
-      mayBeUpgrading: true,
       clock: { monotonicMs: now, wallMs: now },
       sleep: (ms) => time.sleep(ms),
     });

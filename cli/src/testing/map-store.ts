@@ -1,5 +1,16 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { CompareAndPutEntry, Key, Lock, LockOwner, PutEntry, RheaClient, Value, WriteOptions } from "@rhea/client";
+import type {
+  CompareAndPutEntry,
+  Key,
+  Lock,
+  LockOwner,
+  PutEntry,
+  PutOptions,
+  RheaClient,
+  Value,
+  WriteOptions,
+} from "@rhea/client";
+import { RheaError } from "@rhea/common";
 
 const READS = ["get", "containsKey", "ttl", "multiGet", "scan", "getLatestSequence", "readOwner"];
 
@@ -65,11 +76,18 @@ export class MapStore {
 
   #keyCalls(): Partial<RheaClient> {
     const { values } = this;
+    const put = this.#call("put", (key, value: Value, { keepTtl, ttlMs = Infinity }: PutOptions = {}) => {
+      if (keepTtl === true && !values.has(key)) return false;
+      this.#swap(key, value, keepTtl === true ? {} : { ttlMs });
+      return true;
+    });
     return {
       get: this.#call("get", (key) => this.#read(key)),
       containsKey: this.#call("containsKey", (key) => values.has(key)),
       ttl: this.#call("ttl", (key) => (values.has(key) ? (this.#expiring.has(key) ? 1 : Infinity) : undefined)),
-      put: this.#call("put", (key, value: Value, options?: WriteOptions) => void this.#swap(key, value, options)),
+      async put(key, value, options) {
+        if (!(await put(key, value, options))) throw new RheaError("NOT_FOUND", "the key does not exist");
+      },
       delete: this.#call("delete", (key) => void this.#swap(key, undefined)),
       getAndPut: this.#call("getAndPut", (key, value: Value, options?: WriteOptions) =>
         this.#swap(key, value, options),
@@ -79,8 +97,7 @@ export class MapStore {
         (key, value: Value, options?: WriteOptions) => this.#read(key) ?? this.#swap(key, value, options),
       ),
       merge: this.#call("merge", (key, value: Value, options?: WriteOptions) => {
-        values.set(key, [values.get(key) ?? [], String(value)].flat().join());
-        if (options?.ttlMs !== undefined) this.#expiring.add(key);
+        this.#swap(key, [values.get(key) ?? [], String(value)].flat().join(), options);
       }),
       compareAndPut: this.#call(
         "compareAndPut",
@@ -99,7 +116,7 @@ export class MapStore {
     return {
       multiGet: list("multiGet", (keys: readonly Key[]) => keys.map((key) => this.#read(String(key)))),
       putAll: list("putAll", (entries: readonly PutEntry[], options) =>
-        entries.forEach(({ key, value }) => this.#swap(String(key), value, options)),
+        entries.forEach(({ key, value }) => this.#swap(String(key), value, { ttlMs: options?.ttlMs ?? Infinity })),
       ),
       compareAndPutAll: list("compareAndPutAll", (entries: readonly CompareAndPutEntry[], options) =>
         this.#compare(entries, options),
@@ -139,12 +156,13 @@ export class MapStore {
     return this.values.has(key) ? Buffer.from(this.values.get(key) ?? "") : undefined;
   }
 
+  /** Without `ttlMs`, the key keeps its TTL. */
   #swap(key: string, value: Value | undefined, options?: WriteOptions): Buffer | undefined {
     const before = this.#read(key);
     if (value === undefined) this.values.delete(key);
     else this.values.set(key, String(value));
-    if (value === undefined || (options?.ttlMs ?? Infinity) === Infinity) this.#expiring.delete(key);
-    else this.#expiring.add(key);
+    if (value === undefined || options?.ttlMs === Infinity) this.#expiring.delete(key);
+    else if (options?.ttlMs !== undefined) this.#expiring.add(key);
     return before;
   }
 

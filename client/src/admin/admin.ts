@@ -312,7 +312,7 @@ export function createAdminCalls(
       const [wrong] = numbersOutOfRange(config);
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
       const users = config.users?.list;
-      await checkUsers(pd, users ?? [], withTimeout(options));
+      checkUsers(users ?? []);
       const request = { header, config, restoreEpoch, allKeys: allKeysOf(users ?? []), noUsers: users?.length === 0 };
       const response = await pd.call(PdMethods.SetClusterConfig, request, withTimeout(options));
       return withAllKeys(present(response.config, PdMethods.SetClusterConfig.path));

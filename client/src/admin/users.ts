@@ -2,9 +2,6 @@
 import { RheaError } from "@rhea/common";
 import {
   PdMethods,
-  QUOTAS_LEVEL,
-  needsQuotasLevel,
-  quotasLevelError,
   usersProblem,
   type ClusterConfigInit,
   type GrantInit,
@@ -68,17 +65,9 @@ export interface UserAdmin {
 }
 
 /** Throws unless PD will keep the whole list. PD's own check is not enough: the codec truncates numbers. */
-export async function checkUsers(
-  pd: PdClient,
-  users: readonly UserInit[],
-  call: ReturnType<WithTimeout>,
-): Promise<void> {
+export function checkUsers(users: readonly UserInit[]): void {
   const problem = usersProblem(users);
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `cluster config: ${problem}`);
-  if (!needsQuotasLevel(users)) return;
-  // A PD of an earlier release drops the fields that it does not know.
-  const { featureLevel } = await pd.call(PdMethods.ClusterInfo, { header: pd.header }, call);
-  if (featureLevel < QUOTAS_LEVEL) throw quotasLevelError(featureLevel);
 }
 
 export function userCalls(pd: PdClient, withTimeout: WithTimeout): UserAdmin {
@@ -86,7 +75,7 @@ export function userCalls(pd: PdClient, withTimeout: WithTimeout): UserAdmin {
   return {
     userUsage: async (options) => (await pd.call(PdMethods.GetUsage, { header }, withTimeout(options))).users,
     async putUser(user, options) {
-      await checkUsers(pd, [user], withTimeout(options));
+      checkUsers([user]);
       await pd.call(PdMethods.ChangeUser, { header, put: user, allKeys: allKeysOf([user]) }, withTimeout(options));
     },
     async deleteUser(name, options) {

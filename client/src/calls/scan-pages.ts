@@ -41,7 +41,6 @@ function readOf(request: ScanPlan, bounds: Range, snapshot: ReadInit["snapshot"]
   const { start, end } = intersection(request, bounds);
   return {
     kind: request.isReverse ? ReadKind.READ_REVERSE_SCAN : ReadKind.READ_SCAN,
-    shortPages: true, // only stores of 0.4.0 need it
     packed: true,
     key: fromLatin1(start),
     endKey: fromLatin1(end),

@@ -8,8 +8,6 @@ import {
   CommandKind,
   CommandResult,
   KeyValue,
-  LISTED_PACKS_LEVEL,
-  MIN_LEVEL,
   PACK_LIMITS,
   ReadKind,
   isSessionWrite,
@@ -36,13 +34,12 @@ function kindOf({ isWrite, idempotency, packEntry }: Operation): CallerSession |
 }
 
 /** Groups one region's operations into requests. The client's own writes keep their order. */
-export function intoPacks(operations: readonly Operation[], featureLevel: number): Operation[][] {
+export function intoPacks(operations: readonly Operation[]): Operation[][] {
   const requests: Operation[][] = [];
   const packs = new Map<ReturnType<typeof kindOf>, { readonly calls: Operation[]; bytes: number }>();
   for (const operation of operations) {
     const [{ packEntry }, kind] = [operation, kindOf(operation)];
-    const level = kind === "puts" || kind === "gets" ? MIN_LEVEL : LISTED_PACKS_LEVEL;
-    if (packEntry === undefined || featureLevel < level) {
+    if (packEntry === undefined) {
       requests.push([operation]);
       if (kind === "puts") packs.delete(kind);
       continue;

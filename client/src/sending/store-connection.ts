@@ -21,6 +21,7 @@ import {
   tooOldError,
   PROTOCOL_VERSION,
   idInPack,
+  MIN_LEVEL,
   type KvOperationInit,
   type KvRequestsInit,
   type KvResponses,
@@ -144,8 +145,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   #longPolls = 0;
   /** The number of calls in each unanswered pack, by its request id. The calls themselves are in `#inflight`. */
   readonly #packs = new Map<number, number>();
-  /** The cluster's level, which decides what is packed; 0 until the store has said it. */
-  #featureLevel = 0;
+  /** Whether the store has reported a supported feature level. An older one would misread a pack. */
+  #mayPack = false;
   /** When the pending ping should have reached the store; undefined if none is pending. */
   #pingedMs: number | undefined;
   #atPing = NO_TRAFFIC;
@@ -296,7 +297,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     const lost = [...this.#inflight.values()];
     this.#inflight.clear();
     this.#packs.clear();
-    this.#featureLevel = 0;
+    this.#mayPack = false;
     this.#longPolls = 0;
     const queued = this.#takeQueue();
     for (const operation of lost) this.#lose(operation, error, true);
@@ -400,7 +401,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   /** Also registers the operations as in flight. */
   #encode({ route, operations, timeoutMs }: Group): RegionOperationsInit {
     this.stats.operations += operations.length;
-    const packs = intoPacks(operations, this.#featureLevel);
+    const packs = this.#mayPack ? intoPacks(operations) : operations.map((operation) => [operation]);
     const requests = packs.map((calls) => {
       const [first] = calls;
       const request = first !== undefined && calls.length === 1 ? requestOf(first, route) : this.#pack(calls);
@@ -467,11 +468,11 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     const { hello } = message;
     if (hello !== null && !this.#accept(hello)) return;
     // Every supported release sends its cluster's active level with results.
-    if (message.featureLevel === 0 && message.results.length > 0) {
+    if (message.featureLevel < MIN_LEVEL && message.results.length > 0) {
       this.reset(tooOldError(`the store at ${this.address}`));
       return;
     }
-    this.#featureLevel = Math.max(this.#featureLevel, message.featureLevel);
+    this.#mayPack ||= message.results.length > 0;
     for (const result of message.results) {
       const calls = this.#packs.get(result.id);
       if (calls === undefined) this.#deliver(result.id, result);

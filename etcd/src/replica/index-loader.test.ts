@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { sleep } from "@rhea/common";
-import { KeyspaceAction, MIN_LEVEL, toBytes } from "@rhea/proto";
+import { KeyspaceAction, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
 import * as fc from "fast-check";
@@ -219,19 +219,9 @@ describe("a saved index", () => {
     assert.equal(await restart(rig, 2), false);
   });
 
-  it("goes with its keyspace, and is not written during an upgrade", async () => {
+  it("goes with its keyspace", async () => {
     const rig = await withSavedIndex();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
     await rig.time.until("it is removed", () => rig.peer(2).savedIndex === undefined);
-
-    const upgrading = await Rig.start();
-    upgrading.peer(2).featureLevel = MIN_LEVEL;
-    await upgrading.at(1).fill(keysUpTo(100));
-    await upgrading.time.until("another has saved", () => upgrading.peer(3).savedIndex !== undefined);
-    await upgrading.time.advance(TICK_MS);
-    assert.deepEqual(
-      [upgrading.peer(2).savedIndex, (await upgrading.at(2).must("Range", ALL)).count],
-      [undefined, 100],
-    );
   });
 });

@@ -4,7 +4,7 @@
  */
 import { RheaError, toLatin1, type Logger } from "@rhea/common";
 import type { QueueName, Tenant } from "@rhea/common/admission";
-import { KeyspaceState as Phase, SAVED_INDEX_LEVEL } from "@rhea/proto";
+import { KeyspaceState as Phase } from "@rhea/proto";
 import type { Group, Host, LoadedRows, Row, RowIterator, RowRange } from "../host.js";
 import { obsoleteCount, type History, type Version } from "../state/key-index.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
@@ -85,9 +85,7 @@ export class IndexLoader {
     const { record, revision } = state;
     // The file has the keys of a keyspace that was deleted.
     if (saved.id !== 0 && (saved.id !== record.id || record.state !== Phase.KEYSPACE_SERVING)) return "unusable";
-    // An earlier release could replace the rows and keep the file.
-    if (group.featureLevel < SAVED_INDEX_LEVEL || group.isShortOfSpace || record.state !== Phase.KEYSPACE_SERVING)
-      return undefined;
+    if (group.isShortOfSpace || record.state !== Phase.KEYSPACE_SERVING) return undefined;
     const { minBytes } = group.indexFile;
     if (saved.id === 0) return state.bytes >= minBytes ? "unusable" : undefined;
     if (saved.revision < record.compactedRevision) return "unusable";

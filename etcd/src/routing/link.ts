@@ -58,8 +58,7 @@ class Link {
       this.#onMessage(message);
     };
     this.#stream.listen({ onMessage, onClose: () => this.close() });
-    // In the handshake, `isMark` tells a store of 0.4.0 that this one echoes flow-control pings.
-    this.#stream.send({ clusterId: host.clusterId, isMark: true });
+    this.#stream.send({ clusterId: host.clusterId });
   }
 
   /**

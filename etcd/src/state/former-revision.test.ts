@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { KeyspaceAction, MIN_LEVEL, toBytes } from "@rhea/proto";
+import { KeyspaceAction, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { ALL, Rig } from "../testing/test-cluster.js";
 
@@ -80,9 +80,9 @@ describe("a keyspace under the name of a deleted one", () => {
     assert.equal((await rig.manage({ action: CREATE, id: 2 })).revision, 1);
   });
 
-  it("begins at 1 if a store of the previous release may apply the deletion", async () => {
+  it("begins at 1 after a deletion in an entry of level 12", async () => {
     const rig = await used();
-    rig.peer(1).featureLevel = MIN_LEVEL;
+    rig.peer(1).featureLevel = 12;
     await remove(rig, 1);
     assert.equal((await rig.manage({ action: CREATE, id: 2 })).revision, 1);
   });

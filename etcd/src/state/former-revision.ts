@@ -5,7 +5,7 @@
  * A deletion leaves one row with the last revision. That row is no part of a keyspace: it counts against no quota, and
  * stays when the empty region is merged away. The next keyspace of that name removes it when it begins to serve.
  */
-import { FORMER_REVISION_LEVEL, KeyspaceState as Phase } from "@rhea/proto";
+import { KeyspaceState as Phase, rulesAt } from "@rhea/proto";
 import type { KeyspaceState } from "./keyspace-state.js";
 
 /** A watch resumes one above the last revision that it saw, and fails only if that is below the compacted revision. */
@@ -13,7 +13,7 @@ export const MIN_REVISION_STEP = 2;
 
 /** Call it before a keyspace is deleted. One that never served a write leaves nothing. */
 export function saveFormerRevision(state: KeyspaceState, featureLevel: number): void {
-  if (featureLevel < FORMER_REVISION_LEVEL) return;
+  if (!rulesAt(featureLevel).keepsFormerRevision) return;
   const { state: phase, replaced, compactedRevision } = state.record;
   // A replacement that is still loading has its predecessor's revision as the compacted one.
   const served = phase === Phase.KEYSPACE_SERVING ? state.revision : replaced === null ? 0 : compactedRevision;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { KeyspaceAction, MIN_LEVEL } from "@rhea/proto";
+import { KeyspaceAction } from "@rhea/proto";
 import { Rig } from "../testing/test-cluster.js";
 
 const REPLACE = { action: KeyspaceAction.KEYSPACE_CREATE, id: 2, replacesId: 1, forLoading: true, loadId: "point" };
@@ -12,9 +12,9 @@ describe("the ID of a keyspace's load", () => {
     assert.equal((await rig.manage({ action: KeyspaceAction.KEYSPACE_OPEN, id: 2, revision: 9 })).loadId, null);
   });
 
-  it("is not stored while an older replica could apply the entry", async () => {
+  it("is not stored by an entry of level 12", async () => {
     const rig = await Rig.start();
-    rig.peer(1).featureLevel = MIN_LEVEL;
+    rig.peer(1).featureLevel = 12;
     assert.equal((await rig.manage(REPLACE)).loadId, null);
   });
 });

@@ -5,6 +5,7 @@ import {
   KeyspaceState,
   ManageKeyspaceRequest,
   toBytes,
+  FEATURE_LEVEL,
   type ManageKeyspaceRequestInit,
 } from "@rhea/proto";
 import { KeyValue, LeaseGrantRequest, LeaseRequest, type KeyValueInit } from "@rhea/proto/etcd";
@@ -116,7 +117,7 @@ describe("a keyspace that is deleted", () => {
     const logged = (action: Action, request: Uint8Array = new Uint8Array()) => {
       return {
         command: toBytes(KeyspaceCommand, { action: numberOf(action), request }),
-        featureLevel: rig.featureLevel,
+        featureLevel: FEATURE_LEVEL,
         proposer: undefined,
       };
     };

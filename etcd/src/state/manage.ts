@@ -11,11 +11,11 @@ import {
   KEYSPACE_SETTINGS,
   KeyspaceAction,
   KeyspaceState as Phase,
-  LOAD_ID_LEVEL,
   ManageKeyspaceRequest,
   TENANT_WEIGHT,
   weightOf,
   weightProblem,
+  rulesAt,
   type KeyspaceInfoInit,
   type KeyspaceSettings,
 } from "@rhea/proto";
@@ -137,7 +137,7 @@ function create(state: KeyspaceState, request: ManageKeyspaceRequest, featureLev
   const { name, id, owner, settings, forLoading, replacesId, originId, follows } = request;
   const { record } = state;
   const phase = forLoading ? Phase.KEYSPACE_LOADING : Phase.KEYSPACE_SERVING;
-  const loadId = featureLevel >= LOAD_ID_LEVEL ? request.loadId : null;
+  const loadId = rulesAt(featureLevel).recordsLoadId ? request.loadId : null;
   const created = {
     state: phase,
     id,

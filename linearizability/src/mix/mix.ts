@@ -65,11 +65,6 @@ interface MixOptions {
    * reach the applications of a real cluster.
    */
   readonly hasProcedure?: boolean;
-  /**
-   * Whether the cluster may be below feature level 13, where updates drop a TTL. They then always name one, and
-   * `keepTtl` is left out. Default: no.
-   */
-  readonly mayBeUpgrading?: boolean;
   /** For the timestamps in counterexamples. */
   readonly clock: Clock;
   /** Gives numbers in [0, 1). */
@@ -129,8 +124,7 @@ export class Mix {
     const { keys, clock } = options;
     this.names = [...new Set([...keys.slice(0, 1), ...keys.slice(-1)])];
     this.#options = options;
-    const commands = options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_CODE;
-    this.#commands = commands.filter((command) => command !== "putKeepingTtl" || options.mayBeUpgrading !== true);
+    this.#commands = options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_CODE;
     this.#values = { history: createHistory(clock), model: registerModel, learn: (op, to) => this.#learn(op, to) };
     this.#sequences = {
       history: createHistory(clock),
@@ -148,10 +142,7 @@ export class Mix {
     if (isIn(LOCK_COMMANDS, command)) return this.#useLock(command, caller, ofName);
     if (isIn(SEQUENCE_COMMANDS, command))
       return this.#run<SequenceOp, number>(command, caller, this.#sequences, SEQUENCE_COMMANDS[command](ofName));
-    const call: Call<RegisterOp, RegisterResult> = VALUE_COMMANDS[command]({
-      ...args,
-      ttlMs: this.#ttlFor(command, args.ttlMs),
-    });
+    const call: Call<RegisterOp, RegisterResult> = VALUE_COMMANDS[command](args);
     for (const op of call.ops) this.#letExpire(op);
     return this.#run(command, caller, this.#values, call);
   }
@@ -219,12 +210,6 @@ export class Mix {
 
   #pick<T>(items: readonly T[]): T {
     return items[Math.floor(this.#options.random() * items.length)] as T;
-  }
-
-  #ttlFor(command: Command, drawn: number | undefined): number | undefined {
-    if (this.#options.mayBeUpgrading !== true) return drawn;
-    if (command === "merge") return drawn === Infinity ? undefined : drawn;
-    return command === "getAndPut" || command.startsWith("compareAndPut") ? (drawn ?? Infinity) : drawn;
   }
 
   #randomArgs(): RandomArgs {

@@ -3,7 +3,6 @@
  * platform may run a job again after a crash, so every restore has `--skip-if-restored`.
  */
 import { isDeepStrictEqual } from "node:util";
-import { RESTORE_CHECK_LEVEL } from "@rhea/proto";
 import {
   isCrossNamespace,
   keyspaceNameOf,
@@ -86,7 +85,7 @@ export function startsFromBackups({ restoreFrom, standby }: RheaClusterSpec): bo
  */
 export function clusterRestoreJob(
   { backup, restoreFrom }: RheaClusterSpec,
-  view?: Pick<PdView, "featureLevel" | "hasRestoreBegun">,
+  view?: Pick<PdView, "hasRestoreBegun">,
 ): Job | undefined {
   const location = restoreFrom?.source ?? backup?.destination;
   if (location === undefined) return undefined;
@@ -100,7 +99,7 @@ export function clusterRestoreJob(
   } = restoreFrom ?? {};
   const point = { at: time, id, "source-cluster": restoreFrom?.sourceClusterId };
   const pod = defined({ resources, podTemplate });
-  if (backup !== undefined && (view?.featureLevel ?? 0) >= RESTORE_CHECK_LEVEL && view?.hasRestoreBegun !== true) {
+  if (backup !== undefined && view !== undefined && view.hasRestoreBegun !== true) {
     const check = { bootstrap: "check", "supersede-cluster": backup.supersedeClusterId };
     const job = { kind: "restore", location: backup.destination, ...pod } as const;
     if (!isSameLocation(location, backup.destination)) return { ...job, flags: check };

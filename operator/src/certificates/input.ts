@@ -39,8 +39,6 @@ export interface DesiredLeaf extends CertificateRequest {
   readonly teamSinceMs?: number;
   /** Addresses that an existing certificate may keep, though a new one does not get them. */
   readonly toleratedAddresses?: readonly string[];
-  /** Some servers compare a revocation with the start of validity, and not with the time of the request. */
-  readonly isRevokedByValidity?: boolean;
 }
 
 /** A certificate from an issuer, with its intermediates, that is ready to be written. */

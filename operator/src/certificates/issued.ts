@@ -32,8 +32,7 @@ export async function readIssued(
   if (mismatch !== undefined) return `${mismatch}: let the issuer keep the request's names and URI`;
   if (!hasEndorsement(leaf, endorserId))
     return "it lacks the request's second URI: let the issuer keep URIs that begin with rhea-endorsement://";
-  if (isRevoked(wanted, info))
-    return "it is backdated to before its holder's revocation, which this cluster's version refuses: wait, or upgrade it";
+  if (isRevoked(wanted, info)) return "it was requested before its holder's revocation";
   const signer = above.find((each) => isSignedBy(leaf, each));
   const certificates = signer === undefined ? [] : withAncestors([signer, ...above]);
   // Earlier releases and many other TLS clients trust nothing but a root.

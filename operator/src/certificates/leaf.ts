@@ -82,12 +82,9 @@ export function issuedRenewalTimeMs(chain: readonly string[], ca: Authority, pol
   return endMs - (endMs - Math.max(notBeforeMs, issuedAtMs)) * policy.renewBeforeRatio;
 }
 
-/** Whether any of the cluster's servers would refuse the certificate as revoked. */
-export function isRevoked(
-  { revokedBeforeMs = -Infinity, isRevokedByValidity }: DesiredLeaf,
-  info: CertificateInfo,
-): boolean {
-  return info.issuedAtMs < revokedBeforeMs || (isRevokedByValidity === true && info.notBeforeMs < revokedBeforeMs);
+/** Whether the cluster's servers would refuse the certificate as revoked. */
+export function isRevoked({ revokedBeforeMs = -Infinity }: DesiredLeaf, info: CertificateInfo): boolean {
+  return info.issuedAtMs < revokedBeforeMs;
 }
 
 /** Says how a certificate differs from the wanted one. An issuer may add names and usages, but no other role. */

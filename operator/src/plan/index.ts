@@ -35,5 +35,4 @@ export { describeSlowStores } from "./status/slow-stores.js";
 export { mustChangeNode } from "./health/node-conflict.js";
 export { COMPLETE, IMPAIRMENTS } from "./rollout/record.js";
 export type { Component, Revision, Rollout, RolloutState } from "./rollout/record.js";
-export { REQUEST_TIME_LEVEL } from "./pd/revocations.js";
 export { accessText, planAccess } from "./pd/cluster-config.js";

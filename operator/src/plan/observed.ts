@@ -352,7 +352,7 @@ export interface Observed {
   /** The same for PD members. */
   readonly nextPdOrdinal: number;
   /** The certificate with which the operator calls PD. Absent without TLS, and until it is issued. */
-  readonly administrator?: { readonly name: string; readonly notBeforeMs: number; readonly requestedAtMs?: number };
+  readonly administrator?: { readonly name: string; readonly issuedAtMs: number };
   /** Absent when PD has not answered since the operator started. */
   readonly view: PdView | undefined;
   /**

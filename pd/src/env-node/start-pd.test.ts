@@ -69,7 +69,7 @@ describe("startPd", () => {
     const [regionId, peerId, leader] = [storeId + 1, storeId + 2, { peerId: storeId + 3, storeId }];
     const { store, region } = founder(storeId);
     await rpc.unary(PdMethods.PutStore, { header, store }, deadline);
-    await rpc.unary(PdMethods.Bootstrap, { header, store, region, isNew: true }, deadline);
+    await rpc.unary(PdMethods.Bootstrap, { header, store, region }, deadline);
     const epoch = { confVer: 7, version: 2 };
     const stream = rpc.stream(PdMethods.Heartbeats);
     await new Promise((resolve) => {
@@ -122,7 +122,7 @@ describe("startPd", () => {
     const { store, peer, region } = founder(storeId);
     await rpc.unary(PdMethods.PutStore, { header, store }, deadline);
     for (const when of ["at first", "asked again after a restart"]) {
-      const { won } = await rpc.unary(PdMethods.Bootstrap, { header, store, region, isNew: true }, deadline);
+      const { won } = await rpc.unary(PdMethods.Bootstrap, { header, store, region }, deadline);
       assert.equal(won, true, when);
     }
     await assert.rejects(rpc.unary(PdMethods.AllocId, { header: { clusterId: 9 } }, deadline), {

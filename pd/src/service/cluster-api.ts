@@ -23,7 +23,7 @@ import {
 } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { checkRevocations } from "./check-revocations.js";
-import { requireExplicitUsers, requireUsersLevel } from "./users-api.js";
+import { requireExplicitUsers } from "./users-api.js";
 
 /** Maximum number of ids per request. */
 const MAX_IDS = 100_000;
@@ -133,7 +133,6 @@ export async function setClusterConfig(
     wallMs,
   });
   requireExplicitUsers(request, caller);
-  requireUsersLevel(coordinator, request.config?.users?.list ?? []);
   if (request.config !== null) await coordinator.config.update(request.config);
   return { config: settingsToProto(coordinator.cluster.settings) };
 }

@@ -40,7 +40,7 @@ async function start(more: Partial<PdOptions> = {}) {
     await channel.unary(PdMethods.PutStore, { header: OWN, store: storeOf(firstId, "new") }, LIMIT);
     const peers = [{ peerId: firstId + 2, storeId: firstId }];
     const region = { regionId: firstId + 1, epoch: { confVer: 1, version: 1 }, peers };
-    await channel.unary(PdMethods.Bootstrap, { header: OWN, region, isNew: true }, LIMIT);
+    await channel.unary(PdMethods.Bootstrap, { header: OWN, region }, LIMIT);
   };
   return {
     time,

@@ -72,7 +72,7 @@ async function start(records = new Map<string, Uint8Array>(), more: Partial<PdOp
     const { firstId } = await call(clusterId, m.AllocId, { count: 2 });
     const peers = [{ peerId: firstId + 1, storeId: store.storeId ?? 0 }];
     const region = { regionId: firstId, epoch: { confVer: 1, version: 1 }, peers };
-    return (await call(clusterId, m.Bootstrap, { store, region, isNew: true })).won;
+    return (await call(clusterId, m.Bootstrap, { store, region })).won;
   };
   const listen = async (clusterId: number, store: StoreInit, featureLevel = 0) => {
     const stream = channel.stream(m.Heartbeats);

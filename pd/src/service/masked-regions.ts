@@ -3,7 +3,7 @@
  * or the user could search for a hidden boundary.
  */
 import { intersection, overlaps, prefixEnd, toLatin1, type Caller } from "@rhea/common";
-import { PLACEHOLDERS_LEVEL, RouteMask, type Grant } from "@rhea/proto";
+import { RouteMask, type Grant } from "@rhea/proto";
 import type { ClusterView, RegionView } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
 
@@ -11,7 +11,7 @@ type Lookups = Pick<ClusterView["regions"], "get" | "find" | "scan">;
 
 export function regionsFor(coordinator: Coordinator, caller: Caller | undefined): Lookups {
   const { regions, settings } = coordinator.cluster;
-  if (caller?.role !== "client" || coordinator.featureLevel() < PLACEHOLDERS_LEVEL) return regions;
+  if (caller?.role !== "client") return regions;
   const grants = settings.users.find(({ name }) => name === caller.name)?.grants ?? [];
   return maskRegions(regions, new RouteMask(grants.map(rangeOf)));
 }

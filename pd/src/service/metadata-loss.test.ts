@@ -31,7 +31,7 @@ function begin({ leading }: VirtualCluster, { storeId }: { readonly storeId: num
     epoch: { confVer: 1, version: 1 },
     peers: [{ peerId: storeId + 2, storeId, role: 0 as const }],
   };
-  return bootstrap(leading, { header, store: null, region, isNew: true }, 0);
+  return bootstrap(leading, { header, store: null, region, isNew: false }, 0);
 }
 
 /** PD loses its records while only these stores are there to be asked. */

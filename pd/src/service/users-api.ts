@@ -1,17 +1,6 @@
 /** Handlers of the ChangeUser and GetUsage RPCs. */
 import { RheaError, type Caller } from "@rhea/common";
-import {
-  MAX_AUTOMATIC_REVOCATIONS,
-  QUOTAS_LEVEL,
-  emptyPrefixProblem,
-  needsQuotasLevel,
-  quotasLevelError,
-  type ChangeUserRequest,
-  type ChangeUserResponseInit,
-  type GetUsageResponseInit,
-  type SetClusterConfigRequest,
-  type User,
-} from "@rhea/proto";
+import { MAX_AUTOMATIC_REVOCATIONS, emptyPrefixProblem, type User, type ChangeUserRequest, type ChangeUserResponseInit, type GetUsageResponseInit, type SetClusterConfigRequest } from "@rhea/proto";
 import type { Coordinator } from "./coordinator.js";
 
 /** Adds, replaces or removes one user. Unlike SetClusterConfig, it cannot undo another caller's change. */
@@ -33,7 +22,6 @@ export async function changeUser(
   await config.change((earlier) => {
     const before = earlier.users?.list ?? [];
     const list = [...before.filter((user) => user.name !== name), ...(put === null ? [] : [put])];
-    requireUsersLevel(coordinator, list);
     // Otherwise a later user of the same name would make the removed one's certificates valid again.
     const isRevoked = list.length < before.length && config.revocations.entries.length < MAX_AUTOMATIC_REVOCATIONS;
     const revocation = { role: "client", name, beforeMs: Math.ceil(wallMs / 1_000) * 1_000 };
@@ -55,12 +43,6 @@ export function requireExplicitUsers(request: SetClusterConfigRequest, caller: C
       ? "the list of users is empty, which removes all users only with no_users"
       : emptyPrefixProblem(users, request.allKeys);
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `cluster config: ${problem}`);
-}
-
-/** Throws VERSION_UNSUPPORTED if a member or store of the previous release could not keep the list. */
-export function requireUsersLevel(coordinator: Coordinator, users: readonly User[]): void {
-  if (coordinator.featureLevel() < QUOTAS_LEVEL && needsQuotasLevel(users))
-    throw quotasLevelError(coordinator.featureLevel());
 }
 
 export function getUsage({ usage }: Coordinator, caller: Caller | undefined): GetUsageResponseInit {

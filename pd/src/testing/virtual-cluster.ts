@@ -206,7 +206,7 @@ export class VirtualCluster {
     const region = firstRegion(ids, ids + 1, store.storeId, size);
     this.#hold(store.storeId, region.regionId, ids + 1);
     const { region: wire } = reportOf(region, () => true);
-    const request = { header, store: null, region: wire as never, isNew: true };
+    const request = { header, store: null, region: wire as never, isNew: false };
     await bootstrap(this.leading, request, 0);
     this.regions.set(region.regionId, region);
     this.report(region);

@@ -31,6 +31,18 @@ const SINCE = {
   hasComparedReplicas: 10,
   /** A write that a keyspace's quota refuses raises NOSPACE even if smaller writes would still fit. */
   alarmsAtFirstRefusal: 11,
+  /** An update keeps its key's TTL, and a put with `must_exist` creates no key. */
+  keepsTtls: 13,
+  /** A lock's row has the length of its lease. */
+  recordsLeaseLength: 13,
+  /** An idempotency key's record knows its write's key, and needs no claim. */
+  routesIdempotencyKeys: 13,
+  /** A split bounds the sessions that it copies. */
+  boundsCopiedSessions: 13,
+  /** A deleted keyspace leaves its revision for the next of that name. */
+  keepsFormerRevision: 13,
+  /** A loading keyspace records the ID of its load. */
+  recordsLoadId: 13,
 } as const;
 
 type Rules = Readonly<Record<keyof typeof SINCE, boolean>>;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { CommandKind } from "@rhea/proto";
+import { CommandKind, MIN_LEVEL } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { PD, wireError } from "./testing/fault-proxy.js";
 import { makeWarmSimulation, makeSimulation } from "./testing/simulation.js";
@@ -381,6 +381,14 @@ describe("sender", () => {
       proxy.intercept = () => "serve";
       await time.finish(write);
       assert.deepEqual(await stores.data(), { a: "2" });
+    });
+
+    it("refuses a store below the lowest feature level, and names the upgrade", async () => {
+      const { client, proxy, time } = await makeSimulation();
+      proxy.featureLevel = MIN_LEVEL - 1;
+      const error = await time.finish(rejection(client.get("a")));
+      assert.equal(error.code, "VERSION_UNSUPPORTED");
+      assert.match(error.message, /upgrade the whole cluster to 0\.5\.0/);
     });
 
     it("does not wait for a store that refuses its protocol", async () => {

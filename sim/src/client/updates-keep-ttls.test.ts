@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { RheaClient, TtlOptions } from "@rhea/client";
 import { sleep } from "@rhea/common";
-import { MIN_LEVEL } from "@rhea/proto";
 import { compileProcedures } from "@rhea/store";
 import { makeSimulation } from "./testing/simulation.js";
 
@@ -57,8 +56,8 @@ const UPDATES: Record<string, Update> = {
 
 for (const [where, splitKeys] of Object.entries({ "in one region": [], "across regions": ["m"] }))
   describe(`the TTLs of keys ${where}`, () => {
-    async function start(setting: { featureLevel?: number } = {}) {
-      const sim = await makeSimulation(splitKeys, {}, 3, { proceduresOf: () => procedures, ...setting });
+    async function start() {
+      const sim = await makeSimulation(splitKeys, {}, 3, { proceduresOf: () => procedures });
       const [kv, { time }] = [sim.client, sim];
       const fill = () => time.finish(kv.putAll(KEYS.map((key) => ({ key, value: "old", ttlMs: 8_000 }))));
       /** The seconds that the keys have left after a write, 1 s into a TTL of 8 s. */
@@ -137,12 +136,5 @@ for (const [where, splitKeys] of Object.entries({ "in one region": [], "across r
         return "written";
       });
       assert.equal(await time.finish(updating), "gone");
-    });
-
-    it("follow the rules of the last release until the feature level rises", async () => {
-      const { kv, time, after } = await start({ featureLevel: MIN_LEVEL });
-      for (const name of ["compareAndPut", "compareAndPutAll", "a procedure"])
-        assert.deepEqual(await after(() => UPDATES[name]!(kv, {})), [Infinity, Infinity]);
-      await time.finish(kv.put("absent", "", { keepTtl: true }));
     });
   });

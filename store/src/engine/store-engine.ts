@@ -115,7 +115,6 @@ export class StoreEngineCore implements StoreEngine {
       isFenced: () => this.isFenced || this.restoreGate.awaitsCheck,
       isRestoring: () => this.restoreGate.isClosed,
       restoreEpochs: () => this.restoreGate.restoreEpochs,
-      featureLevel: () => this.featureLevel,
       slowCause: () => this.slowCause,
     });
     // The context copies `changeLogs`, `hotRanges`, `pins` and `keyspaces`, so they must be set by now.

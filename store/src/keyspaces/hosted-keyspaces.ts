@@ -32,10 +32,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
     options: StoreEngineOptions,
     ranges: RangeIndex<Region>,
     admission: AdmissionController,
-    cluster: Pick<
-      Host,
-      "isRestoring" | "restoreEpochs" | "isFenced" | "featureLevel" | "diskTimes" | "slowCalls" | "slowCause"
-    >,
+    cluster: Pick<Host, "isRestoring" | "restoreEpochs" | "isFenced" | "diskTimes" | "slowCalls" | "slowCause">,
   ) {
     this.#indexFiles = new IndexFiles(options.env, options.indexDirectory ?? `${options.snapshotDirectory}-indexes`);
     const onCallEnded = this.calls.count.bind(this.calls);
@@ -126,7 +123,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
   }
 }
 
-function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Omit<Host, "featureLevel"> {
+function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Host {
   const { env, clusterId, storeId, knownStores, placeKeyspace, bcrypt, heapLimitBytes = Infinity } = options;
   const { clock, scheduler, rng, net, logger } = env;
   const stores = (): KnownStore[] =>

@@ -92,10 +92,6 @@ export class RegionGroup implements Group, Rows {
     }));
   }
 
-  get featureLevel(): number {
-    return this.#region.context.featureLevel;
-  }
-
   get isShortOfSpace(): boolean {
     return this.#region.context.isShortOfSpace(this.regionId);
   }

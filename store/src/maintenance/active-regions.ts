@@ -4,7 +4,7 @@
  */
 import { CommandKind } from "@rhea/proto";
 import type { Region } from "../region/region.js";
-import { KEYS_UNDER_PRESSURE, planExpiry, planKeyExpiry } from "../sessions/expiry.js";
+import { planExpiry, planKeyExpiry } from "../sessions/expiry.js";
 import { execute } from "../region/region-handle.js";
 
 /**
@@ -45,19 +45,9 @@ export function expireSessions(regions: readonly Region[], sessionMs: number, wa
     const command = { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore };
     execute(region, command).catch(() => undefined);
   }
-  const holders = (form: "current" | "claimed") =>
-    regions
-      .filter(({ sessions }) => sessions.keys[form].bytes > 0)
-      .map((of) => ({ of, isLeader: of.isLeader, time: of.time, sessions: of.sessions.keys[form] }));
-  for (const { region, maxBytes } of planKeyExpiry(holders("current")))
+  const holders = regions
+    .filter(({ sessions }) => sessions.keys.bytes > 0)
+    .map((of) => ({ of, isLeader: of.isLeader, time: of.time, sessions: of.sessions.keys }));
+  for (const { region, maxBytes } of planKeyExpiry(holders))
     execute(region.of, { kind: CommandKind.CMD_EXPIRE_SESSIONS, idempotency: { maxBytes } }).catch(() => undefined);
-  for (const { region, idleMs, issuedBefore } of planExpiry(
-    holders("claimed"),
-    sessionMs,
-    wallMs,
-    KEYS_UNDER_PRESSURE,
-  )) {
-    const command = { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore, idempotency: {} };
-    execute(region.of, command).catch(() => undefined);
-  }
 }

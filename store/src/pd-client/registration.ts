@@ -123,7 +123,7 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
     const everything = { regionId, startKey: new Uint8Array(0), endKey: new Uint8Array(0) };
     const peers = [{ peerId, storeId: engine.storeId, role: PeerRole.VOTER }];
     const region = { ...everything, epoch: { confVer: 1, version: 1 }, peers };
-    const { won, restore } = await pd.call(PdMethods.Bootstrap, { header, store, region, isNew: true }, CALL_MS);
+    const { won, restore } = await pd.call(PdMethods.Bootstrap, { header, store, region }, CALL_MS);
     if (restore) engine.restoreGate.set(true);
     // A leader elsewhere may have given this store a peer meanwhile.
     if (won && !engine.hasHistory()) await engine.createRegion({ ...everything, voters: peers });

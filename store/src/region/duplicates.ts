@@ -6,7 +6,7 @@
  * client a time that this region accepts.
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { ROUTED_KEYS_LEVEL, isPackOfPuts, type Command } from "@rhea/proto";
+import { isPackOfPuts, type Command } from "@rhea/proto";
 import { REPEATED } from "../sessions/idempotency-keys.js";
 import type { SessionLookup } from "../sessions/session-table.js";
 import type { RegionView } from "./view.js";
@@ -95,7 +95,7 @@ function responseToKey(
  */
 export function checkIssuedAt(region: RegionView, command: Command, user: number): RheaError | undefined {
   if (command.issuedAt <= region.time.timestamp + MAX_AHEAD_MS) return undefined;
-  if (command.idempotency !== null && region.context.featureLevel >= ROUTED_KEYS_LEVEL) return undefined;
+  if (command.idempotency !== null) return undefined;
   const issueAt = timeToIssueAt(region, user);
   const aheadMs = command.issuedAt - Math.max(region.context.env.clock.wallMs(), region.time.now());
   if (aheadMs <= MAX_AHEAD_MS || command.issuedAt <= issueAt) return undefined;

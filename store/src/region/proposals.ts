@@ -356,7 +356,7 @@ export class ProposalQueue implements BatchTask {
     const smallFactor = isRenewal(command) ? 3 : 2;
     if (backlog >= (weightOf(pending) === 1 ? smallFactor : 1) * BACKLOG)
       return busy(region, `writes of this user that count as ${backlog} keys are not applied yet`, 0);
-    if (!region.context.rewrites.isUsedUp(user) || !region.sessions.wouldExceedCredit(command, user)) return undefined;
+    if (!region.context.rewrites.isUsedUp(user) || !region.sessions.wouldExceedCredit(command)) return undefined;
     return busy(region, "this client leaves too many results unacknowledged", BUSY_RETRY_MS);
   }
 }

@@ -33,8 +33,6 @@ import { isLimitedByQuota } from "./quotas.js";
  * carry data into the log or sessions.
  */
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
-/** A claim needs no grant either. */
-const BARE_CLAIM_BYTES = 64;
 const APPLIER_TEXT = /^[ -~]{1,400}$/;
 
 /**
@@ -107,8 +105,6 @@ export function admitCommand(
       "INVALID_ARGUMENT",
       `a command that does nothing has ${bytes.length} bytes: send its kind alone`,
     );
-  if (command.kind === CommandKind.CMD_CLAIM && (command.value !== null || bytes.length > BARE_CLAIM_BYTES))
-    return new RheaError("INVALID_ARGUMENT", `a claim has ${bytes.length} bytes: send its idempotency key alone`);
   return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
 }
 

@@ -55,7 +55,6 @@ describe("grants", () => {
       mayRead(permissions, read({ kind: ReadKind.READ_MULTI_GET, keys: [own], key: other })),
       mayWrite(permissions, command({ kind: CommandKind.CMD_PUT, key: own, entries: [{ key: other }] })),
       mayWrite(permissions, command({ kind: CommandKind.CMD_PUT_LIST, key: other })),
-      mayWrite(permissions, command({ kind: CommandKind.CMD_CLAIM, key: other })),
     ];
     assert.deepEqual([new Set(allowed(own)), new Set(allowed(Buffer.from("b")))], [new Set([true]), new Set([false])]);
   });

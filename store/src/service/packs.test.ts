@@ -1,14 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  Command,
-  CommandKind,
-  CommandResult,
-  FEATURE_LEVEL,
-  KvRequests,
-  MIN_LEVEL,
-  ReadKind,
-  toBytes,
-} from "@rhea/proto";
+import { Command, CommandKind, CommandResult, FEATURE_LEVEL, KvRequests, ReadKind, toBytes } from "@rhea/proto";
 import type { CommandInit, KvOperationInit, KvResponsesInit, KvResultInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import { FlushQueue } from "../base/flush-queue.js";
@@ -36,8 +27,8 @@ function show({ error, unpacked, commandResult, read }: KvResultInit): string {
 }
 
 /** Its user may read and write the keys that begin with "x". */
-async function serve(level = FEATURE_LEVEL) {
-  const subject = await openAtLevel(level);
+async function serve() {
+  const subject = await openAtLevel(FEATURE_LEVEL);
   const { env, engine, region } = subject;
   const permissions = permissionsOf([{ prefix: "x", access: "write" }]);
   const options = { env, clusterId: 1, storeId: 1, permissionsOf: () => permissions } as unknown as StoreEngineOptions;
@@ -127,12 +118,6 @@ describe("a pack", () => {
     assert.deepEqual(await ask(puts(["a", "b"], { seq: 7, seqs: [7, 3] })), ["revision 2"]);
     const repeated = await ask(puts(["b", "c", "a"], { seq: 3, seqs: [3, 8, 7] }));
     assert.deepEqual(repeated, ["unpacked", "revision 2", "revision 3", "revision 1"]);
-  });
-
-  it("with listed seqs enters no log that an older store reads", async () => {
-    const { ask } = await serve(MIN_LEVEL);
-    assert.deepEqual(await ask(puts(["a", "b"], { seqs: [1, 5] })), ["unpacked", "revision 1", "revision 2"]);
-    assert.deepEqual(await ask(puts(["b"], { seq: 5 })), ["unpacked", "revision 2"]);
   });
 
   it("of gets has revisions and TTLs on request, also when it is unpacked", async () => {

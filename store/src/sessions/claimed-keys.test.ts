@@ -55,7 +55,7 @@ describe("a region's idempotency keys at level 12", () => {
     for (const one of [sessions, reloaded(sessions.copy()), reloaded(sessions)]) {
       const asked = [keyed(1, CLAIM), keyed(1), keyed(2), keyed(1, CLAIM, { fingerprint: 2 }), keyed(3)];
       assert.deepEqual(kinds(one, ...asked), ["duplicate", "new", "duplicate", "reused", "new"]);
-      assert.equal(one.keys.claimed.bytes, sessions.keys.claimed.bytes);
+      assert.equal(one.keys.bytes, sessions.keys.bytes);
     }
   });
 
@@ -112,12 +112,12 @@ describe("a region's idempotency keys at level 12", () => {
     const restarted = reloaded(merged(sessions, having(keyed(2, { issuedAt: 900 }))), rows);
     restarted.keys.expireClaimed(500, 1_500);
     assert.deepEqual(kinds(restarted, keyed(1), keyed(3, { issuedAt: 901 }), native), ["expired", "new", "duplicate"]);
-    assert.equal(reloaded(restarted, rows).keys.claimed.bytes, 0);
+    assert.equal(reloaded(restarted, rows).keys.bytes, 0);
   });
 
   it("are stored alike with and without a restart, after a late key has evicted itself @slow", () => {
     const [steady, large, rows] = [new RegionSessions(), Buffer.alloc(100_000), new Map<string, Buffer>()];
-    for (let id = 1; steady.keys.claimed.bytes + 101_000 < 16 << 20; id++)
+    for (let id = 1; steady.keys.bytes + 101_000 < 16 << 20; id++)
       record(steady, keyed(id, { issuedAt: id * 600 }), large);
     record(steady, keyed(0), large);
     const [first, second] = [steady, reloaded(steady, rows)].map((sessions) => {
@@ -137,7 +137,7 @@ describe("a region's idempotency keys at level 12", () => {
     record(sessions, keyed(-2), DONE, 2);
     const at = (id: number) => keyed(id, { issuedAt: id * 100 });
     for (let id = 0; id < 400; id++) record(sessions, at(id), Buffer.alloc(100_000));
-    assert.ok(sessions.keys.claimed.bytes <= 16 << 20);
+    assert.ok(sessions.keys.bytes <= 16 << 20);
     assert.deepEqual(kinds(sessions, at(0), at(300), at(410)), ["expired", "duplicate", "new"]);
     assert.deepEqual(kinds(sessions, native, ahead), ["duplicate", "duplicate"]);
     assert.equal(sessions.lookup(keyed(-2), 2).kind, "duplicate");

@@ -59,13 +59,8 @@ export class ClaimedKeys {
   /** Changes to the table from before a merge that are still to be stored. */
   #beforeMerge: Records | undefined;
 
-  /** For the table's size and age. Not to be changed. */
-  get table(): Pick<SessionTable, "bytes" | "idleSince" | "excessRewriteBytes"> {
-    return this.#table;
-  }
-
-  wouldExceedCredit(command: Command, user: number): boolean {
-    return this.#table.wouldExceedCredit(identityOf(command, user));
+  get bytes(): number {
+    return this.#table.bytes;
   }
 
   /** Checks a command before it is applied. */

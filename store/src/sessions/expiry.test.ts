@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { KEYS_UNDER_PRESSURE, planExpiry, planKeyExpiry } from "./expiry.js";
+import { planExpiry, planKeyExpiry } from "./expiry.js";
 
 const WALL_MS = 9_000_000;
 const region = (mib: number, idleMs: number, isLeader = true) => ({
@@ -50,19 +50,4 @@ describe("when idempotency keys expire", () => {
         plan,
       ),
     );
-});
-
-describe("when idempotency keys of level 12 expire", () => {
-  for (const [storeMib, idleMs, issuedBefore] of [
-    [48, 600_000, WALL_MS - 600_000],
-    [49, 60_000, WALL_MS - 60_000],
-    [97, 10_000, WALL_MS - 10_000],
-    [129, 0, undefined],
-  ] as const) {
-    it(`after ${idleMs} ms in a store that holds ${storeMib} MiB of them, followers' included`, () => {
-      const led = region(storeMib - 20, 900_000);
-      const due = planExpiry([led, region(20, 900_000, false)], 600_000, WALL_MS, KEYS_UNDER_PRESSURE);
-      assert.deepEqual(due, [{ region: led, idleMs, issuedBefore }]);
-    });
-  }
 });

@@ -23,14 +23,6 @@ const UNDER_PRESSURE: readonly Tier[] = [
   { aboveBytes: 64 << 20, idleMs: 1_000, ignoresClocks: true },
   { aboveBytes: 32 << 20, idleMs: 20_000, ignoresClocks: false },
 ];
-/**
- * The same for idempotency keys of level 12, whose bytes are counted apart, so that they do not evict native clients.
- */
-export const KEYS_UNDER_PRESSURE: readonly Tier[] = [
-  { aboveBytes: 128 << 20, idleMs: 0, ignoresClocks: true },
-  { aboveBytes: 96 << 20, idleMs: 10_000, ignoresClocks: false },
-  { aboveBytes: 48 << 20, idleMs: 60_000, ignoresClocks: false },
-];
 /** A region waits this multiple of the timeout, so that one entry expires many sessions. */
 const DELAY_FACTOR = 1.5;
 /** Regions per tick. Each proposal wakes a quiesced raft group. */
@@ -55,15 +47,10 @@ interface Expiry<R> {
  * The expirations due at `wallMs`. `usualMs` is the idle timeout without memory pressure, and for regions with small
  * tables.
  */
-export function planExpiry<R extends Holder>(
-  regions: readonly R[],
-  usualMs: number,
-  wallMs: number,
-  tiers = UNDER_PRESSURE,
-): Expiry<R>[] {
+export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: number, wallMs: number): Expiry<R>[] {
   const holders = regions.filter(({ sessions }) => sessions.bytes > 0);
   const bytes = holders.reduce((sum, { sessions }) => sum + sessions.bytes, 0);
-  const pressure = tiers.find(({ aboveBytes }) => bytes > aboveBytes);
+  const pressure = UNDER_PRESSURE.find(({ aboveBytes }) => bytes > aboveBytes);
   const due = holders.flatMap((region): Expiry<R> | [] => {
     const tier = region.sessions.bytes > bytes / holders.length / 2 ? pressure : undefined;
     const idleMs = Math.min(usualMs, tier?.idleMs ?? Infinity);

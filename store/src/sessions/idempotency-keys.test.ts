@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { isInRange, type KeyRange } from "@rhea/common";
-import { Command, CommandKind, CommandResult, FEATURE_LEVEL, MIN_LEVEL, toBytes, type CommandInit } from "@rhea/proto";
+import { Command, CommandKind, CommandResult, FEATURE_LEVEL, toBytes, type CommandInit } from "@rhea/proto";
 import { decodeSession } from "../format/session-record.js";
 import { KEY_LIFETIME_MS } from "./idempotency-keys.js";
 import { LargeResults } from "./large-results.js";
@@ -190,7 +190,7 @@ describe("a region's idempotency keys", () => {
 });
 
 describe("idempotency keys of level 12", () => {
-  const OLD = { featureLevel: MIN_LEVEL };
+  const OLD = { featureLevel: 12 };
 
   it("keep their results, leave no old row, and lose a watermark from a wrong clock", () => {
     const [sessions, rows] = [new RegionSessions(), new Map<string, Buffer>()];
@@ -202,9 +202,10 @@ describe("idempotency keys of level 12", () => {
     other.keys.expireClaimed(0, 2_000);
     reloaded(merged(sessions, other), rows);
     assert.deepEqual(kinds(sessions, keyed(5)), ["expired"]);
+    assert.equal(sessions.keys.idleSince, -Infinity, "a leader proposes the entry that converts them");
     sessions.keys.migrate(FEATURE_LEVEL, 2_000);
     const restarted = reloaded(sessions, rows);
-    assert.equal(restarted.keys.claimed.bytes, 0);
+    assert.equal(restarted.keys.idleSince, 2_000);
     const asked = [keyed(3), range("b", "c"), keyed(4), keyed(5), ahead];
     assert.deepEqual(kinds(restarted, ...asked), ["duplicate", "duplicate", "new", "new", "expired"]);
     restarted.keys.expire(2_000 + KEY_LIFETIME_MS);

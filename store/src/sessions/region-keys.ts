@@ -3,7 +3,7 @@
  * of the newer level.
  */
 import type { KeyRange } from "@rhea/common";
-import { ROUTED_KEYS_LEVEL, type Command } from "@rhea/proto";
+import { rulesAt, type Command } from "@rhea/proto";
 import type { SessionRecord } from "../format/session-record.js";
 import { ClaimedKeys } from "./claimed-keys.js";
 import { IdempotencyKeys } from "./idempotency-keys.js";
@@ -11,7 +11,6 @@ import type { Origin, SessionLookup, SessionTable } from "./session-table.js";
 
 /** These stand before the ids of the stored records, and make them longer than any client's id. */
 const PREFIX = { claimed: "idempotency-keys:", current: "idempotency-keys/" } as const;
-const NONE = { bytes: 0, idleSince: Infinity, excessRewriteBytes: 0 } as const;
 
 type Records = ReturnType<SessionTable["takeDirty"]>;
 
@@ -24,19 +23,12 @@ export class RegionKeys {
 
   /** The estimated memory of both forms. */
   get bytes(): number {
-    return this.current.bytes + this.claimed.bytes;
+    return (this.#current?.bytes ?? 0) + (this.#claimed?.bytes ?? 0);
   }
 
-  get current(): Pick<IdempotencyKeys, "bytes" | "idleSince"> {
-    return this.#current ?? NONE;
-  }
-
-  get claimed(): ClaimedKeys["table"] {
-    return this.#claimed?.table ?? NONE;
-  }
-
-  wouldExceedCredit(command: Command, user: number): boolean {
-    return this.#claimed?.wouldExceedCredit(command, user) ?? false;
+  /** See {@link IdempotencyKeys.idleSince}. The older form is always due, so that an entry converts it. */
+  get idleSince(): number {
+    return this.#claimed === undefined ? (this.#current?.idleSince ?? Infinity) : -Infinity;
   }
 
   lookup(command: Command, user: number): SessionLookup {
@@ -45,14 +37,14 @@ export class RegionKeys {
   }
 
   record(command: Command, result: Uint8Array, origin: Origin, timestamp: number): boolean {
-    if (origin.featureLevel < ROUTED_KEYS_LEVEL)
+    if (!rulesAt(origin.featureLevel).routesIdempotencyKeys)
       return (this.#claimed ??= new ClaimedKeys()).record(command, result, origin, timestamp);
     return (this.#current ??= new IdempotencyKeys()).record(command, result, origin.user, timestamp);
   }
 
   /** Call it before an entry of this level is applied. */
   migrate(featureLevel: number, timestamp: number): void {
-    if (this.#claimed === undefined || featureLevel < ROUTED_KEYS_LEVEL) return;
+    if (this.#claimed === undefined || !rulesAt(featureLevel).routesIdempotencyKeys) return;
     const deleted = this.#claimed.moveTo((this.#current ??= new IdempotencyKeys()), timestamp);
     this.#moved = new Map([...(this.#moved ?? []), ...deleted]);
     this.#claimed = undefined;

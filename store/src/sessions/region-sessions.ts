@@ -9,7 +9,7 @@
  * Commands with an idempotency key go to `region-keys.ts`, whose records are stored with those of the tables.
  */
 import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
-import { ROUTED_KEYS_LEVEL, rulesAt, CommandKind, highestKeyOf, seqInPack, type Command } from "@rhea/proto";
+import { rulesAt, CommandKind, highestKeyOf, seqInPack, type Command } from "@rhea/proto";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { RegionKeys } from "./region-keys.js";
 import { SessionTable, type CommandIdentity, type Origin, type SessionLookup } from "./session-table.js";
@@ -61,7 +61,7 @@ export type ReadonlySessions = Pick<
   | "lookup"
   | "isNewPack"
   | "copy"
-> & { readonly keys: Pick<RegionKeys, "bytes" | "current" | "claimed"> };
+> & { readonly keys: Pick<RegionKeys, "bytes" | "idleSince"> };
 
 export class RegionSessions {
   /** The only table of a range that no merge has touched; else undefined. */
@@ -102,8 +102,7 @@ export class RegionSessions {
 
   /** See {@link SessionTable.excessRewriteBytes}. */
   get excessRewriteBytes(): number {
-    const ofClients = this.#plain?.excessRewriteBytes ?? this.#sum(({ excessRewriteBytes }) => excessRewriteBytes);
-    return ofClients + this.#keys.claimed.excessRewriteBytes;
+    return this.#plain?.excessRewriteBytes ?? this.#sum(({ excessRewriteBytes }) => excessRewriteBytes);
   }
 
   /**
@@ -129,8 +128,8 @@ export class RegionSessions {
     return hasForgotten;
   }
 
-  wouldExceedCredit(command: Command, user = 0): boolean {
-    if (command.idempotency !== null) return this.#keys.wouldExceedCredit(command, user);
+  wouldExceedCredit(command: Command): boolean {
+    if (command.idempotency !== null) return false;
     return this.#partsOf(command).some(({ table }) => table.wouldExceedCredit(command));
   }
 
@@ -254,7 +253,7 @@ export class RegionSessions {
     onDropped: OnDropped,
   ): RegionSessions[] {
     const inherited = this.#copyWith(new RegionKeys());
-    if (featureLevel >= ROUTED_KEYS_LEVEL)
+    if (rulesAt(featureLevel).boundsCopiedSessions)
       for (const { table } of inherited.#parts)
         trimForChildren(table, children.length * this.#parts.length, timestamp, onDropped);
     return this.#keys.split(own, children).map((keys) => inherited.#copyWith(keys));

@@ -19,7 +19,7 @@ import type { StoreEngineOptions } from "../base/api.js";
 import type { RangeIndex } from "../base/range-index.js";
 import type { Epoch } from "../format/descriptor.js";
 import { keyOutOfRange, owns } from "../region/commands/command-range.js";
-import { inKeyOrder, keepsTtls } from "../region/commands/decision.js";
+import { inKeyOrder } from "../region/commands/decision.js";
 import { fencedError } from "../region/epoch-errors.js";
 import type { Region } from "../region/region.js";
 import { responseToDuplicate } from "../region/duplicates.js";
@@ -126,9 +126,7 @@ export class TransactionCoordinator {
     const attempt = { id, primaryKey: recordKeyOf(pending.command, id, { start, end }), urgent: queued.mustWait };
     const sharesReads = listsItsWrites(pending.command);
     const startKey = fromLatin1(start);
-    // The commit evaluates this region's operations at the active level, and the others must agree.
-    const command = keepsTtls(region.context) ? pending.command : { ...pending.command, clearTtl: true };
-    const remote = failedEntry === undefined ? remoteOperations(command, startKey) : [];
+    const remote = failedEntry === undefined ? remoteOperations(pending.command, startKey) : [];
     const [preparation, held] = [new Preparation(remote), holdResponse(region, pending, remote)];
     const prepare = {
       ...attempt,

@@ -1,8 +1,8 @@
-import { QUOTAS_LEVEL, weightOf } from "@rhea/proto";
+import { weightOf } from "@rhea/proto";
 import { clusterSettings, commonGrants, isTeamUser, type DesiredCluster } from "../../api/index.js";
-import { EMPTY_PLAN, type Action, type Blocked, type PlanPart } from "../action.js";
+import { EMPTY_PLAN, type Action, type PlanPart } from "../action.js";
 import { makeContext, type Context } from "../health/store-health.js";
-import type { Observed, PdUser, PdView } from "../observed.js";
+import type { Observed, PdUser } from "../observed.js";
 import { planRevocations } from "./revocations.js";
 
 /**
@@ -16,9 +16,8 @@ export function planClusterConfig(context: Context): PlanPart {
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // processes default to info
   // Skip settings that this version of PD lacks, or every reconcile would send them again.
   const keys = (Object.keys(wanted) as (keyof typeof wanted)[]).filter((key) => known[key] !== undefined);
-  const { users, blocked: unsent } = usersAtLevel(desired.users, view);
-  const { list: revoked, blocked: unrevoked } = planRevocations(context, view);
-  const blocked = [...unsent, ...unrevoked];
+  const { users } = desired;
+  const { list: revoked, blocked } = planRevocations(context, view);
   const settings = keys
     .filter((key) => wanted[key] !== known[key])
     .map((key) => `${key} is ${String(known[key]) || "empty"}, wanted ${String(wanted[key]) || "empty"}`);
@@ -54,7 +53,7 @@ export function planAccess(observed: Observed, desired: DesiredCluster, now: num
   const { view } = context;
   const known = view?.config.users?.list;
   if (view === undefined || known === undefined) return [];
-  const users = usersAtLevel(desired.users, view).users.flatMap((user) => {
+  const users = desired.users.flatMap((user) => {
     if (isTeamUser(user)) return [user];
     const before = known.find(({ name }) => name === user.name);
     return before === undefined ? [] : [{ ...before, grants: commonGrants(before.grants, user.grants) }];
@@ -71,21 +70,6 @@ export function planAccess(observed: Observed, desired: DesiredCluster, now: num
 export function isConfigured(context: Context): boolean {
   const { actions, blocked } = planClusterConfig(context);
   return blocked.length === 0 && actions.every((action) => "isForTeams" in action);
-}
-
-/** A PD of an earlier release would drop a quota without a word, and refuse the name of a RheaUser. */
-function usersAtLevel(
-  wanted: readonly PdUser[],
-  { featureLevel = 0, isBootstrapped }: PdView,
-): { readonly users: readonly PdUser[]; readonly blocked: readonly Blocked[] } {
-  if (featureLevel >= QUOTAS_LEVEL) return { users: wanted, blocked: [] };
-  const own = wanted.filter((user) => !isTeamUser(user));
-  const limited = own.filter(({ quotaBytes }) => isBootstrapped && quotaBytes !== undefined);
-  const reasons = listed(`no quota is in force until all members run feature level ${QUOTAS_LEVEL}`, limited);
-  return {
-    users: own.map(({ quotaBytes: _quota, ...user }) => user),
-    blocked: reasons.map((reason) => ({ object: "users", reason, isWaiting: true })),
-  };
 }
 
 /** Equal for two users of one name if PD treats them alike. */

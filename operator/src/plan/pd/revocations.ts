@@ -11,8 +11,6 @@ import type { Blocked } from "../action.js";
 import type { PdView } from "../observed.js";
 import type { Context } from "../health/store-health.js";
 
-/** From this feature level on, all servers date an endorsed certificate by its request, whatever its `notBefore`. */
-export const REQUEST_TIME_LEVEL = 13;
 /** Time to issue the new certificate, and for the kubelets to refresh it. */
 const DEFERRAL_MS = 150_000;
 
@@ -22,16 +20,14 @@ const DEFERRAL_MS = 150_000;
  */
 export function planRevocations(
   { desired, observed: { administrator, wallMs } }: Context,
-  { config, isBootstrapped, featureLevel = 0 }: PdView,
+  { config, isBootstrapped }: PdView,
 ): { readonly list: readonly Revocation[]; readonly blocked: readonly Blocked[] } {
   // Without TLS there is no certificate to revoke.
   if (administrator === undefined) return { list: [], blocked: [] };
   const known = new RevocationList(config.revocations?.list);
-  const { notBeforeMs, requestedAtMs = notBeforeMs } = administrator;
-  const issuedAtMs = featureLevel >= REQUEST_TIME_LEVEL ? requestedAtMs : Math.min(requestedAtMs, notBeforeMs);
   const obstacleTo = ({ role, beforeMs }: Revocation): string | undefined => {
     if (beforeMs > wallMs) return "the time in the spec is in the future";
-    return role === "admin" && issuedAtMs < beforeMs ? "the new one must be issued first" : undefined;
+    return role === "admin" && administrator.issuedAtMs < beforeMs ? "the new one must be issued first" : undefined;
   };
   const list: Revocation[] = [];
   const blocked: Blocked[] = [];

@@ -22,7 +22,7 @@ const MAX_APPEND_BYTES = 8 << 10;
  */
 const MAX_INTERVAL_MS = 3;
 
-/** The context of a watched follower's response to an append. A leader of 0.4.0 ignores it. */
+/** The context of a watched follower's response to an append. */
 const WATCHED = Uint8Array.of(1);
 
 /** Appends are numbered by their last index, and reads by their sequence. */

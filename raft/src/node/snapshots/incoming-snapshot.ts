@@ -116,8 +116,7 @@ export class IncomingSnapshot {
 
   #acknowledge(stream: ChunkStream): void {
     const { writtenBytes } = this.#options.writer;
-    // A sender of 0.4.0 needs both flags.
-    if (stream === this.#stream) stream.send({ writtenBytes, usesTotalCrc: true, resumes: true });
+    if (stream === this.#stream) stream.send({ writtenBytes });
   }
 
   #queue(bytes: number): void {

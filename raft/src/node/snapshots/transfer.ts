@@ -131,8 +131,7 @@ export class Transfer {
     });
     try {
       const listing = files.map(({ name, size }) => ({ name, size }));
-      // Without `offersTotalCrc`, a receiver of 0.4.0 expects a SHA-256.
-      stream.send({ ...first, files: listing, totalBytes: this.#totalBytes, offersTotalCrc: true });
+      stream.send({ ...first, files: listing, totalBytes: this.#totalBytes });
       if (this.#hasReplied) await this.#until(connection, () => connection.writtenBytes !== undefined);
       await this.#sendRest(connection, minWindowBytes);
       while (connection.outcome === undefined) await this.#awaitReply(connection);

@@ -1,12 +1,16 @@
 /** A proxy between the client and the cluster, which records requests and injects the faults that a test sets. */
-import { toLatin1, type ErrorCode, type RpcContext, type RpcStream } from "@rhea/common";
+import { toLatin1, TRACE_BYTES, type ErrorCode, type RpcContext, type RpcStream } from "@rhea/common";
 import {
-  MIN_LEVEL,
   Command,
   KvMethods,
   PdMethods,
   idInPack,
   isPackOfPuts,
+  FEATURE_LEVEL,
+  getsOf,
+  isPackOfGets,
+  putsOf,
+  toBytes,
   type ErrorInit,
   type KvOperation,
   type KvRequests,
@@ -41,8 +45,18 @@ export function wireError(code: ErrorCode, more: ErrorInit = {}): ErrorInit {
   return { code, message: `scripted ${code}`, ...more };
 }
 
-/** What a store reports whose cluster is not upgraded yet. */
-const NO_PACKS = MIN_LEVEL - 1;
+/** The calls in a pack, as operations of their own. Undefined for any other operation. */
+function callsOf(pack: KvOperation): KvOperation[] | undefined {
+  const command = pack.command.length > 0 ? Command.decode(pack.command) : undefined;
+  const call = (at: number) => {
+    const traces = pack.traces.subarray(at * TRACE_BYTES, (at + 1) * TRACE_BYTES);
+    return { ...pack, id: idInPack(pack.id, at), traces };
+  };
+  if (command && isPackOfPuts(command))
+    return putsOf(command).map((put, at) => ({ ...call(at), command: toBytes(Command, put) }));
+  if (pack.read && isPackOfGets(pack.read)) return getsOf(pack.read).map((read, at) => ({ ...call(at), read }));
+  return undefined;
+}
 
 export class FaultProxy {
   /** Messages with operations that came in. */
@@ -53,8 +67,10 @@ export class FaultProxy {
   intercept: (seen: SeenOperation) => Delivery = () => "serve";
   /** May change what the client is told of routes, or throw. */
   editRoutes: (routes: Routes, storeId: number) => Routes = (routes) => routes;
-  /** Unless set, the client does not learn the feature level, so that each of its calls is an operation here. */
+  /** Unless set, the proxy unpacks the packs, so that each call is an operation here. */
   allowsPacks = false;
+  /** What the stores report. */
+  featureLevel: number = FEATURE_LEVEL;
   /** How long stores take to accept a stream, and to answer an operation. */
   connectMs = 0;
   responseDelayMs = 0;
@@ -129,8 +145,16 @@ export class FaultProxy {
     store: RpcStream<KvResponses, KvRequestsInit>,
   ): void {
     const unanswered = new Set<number>();
-    const respond = (results: KvResultInit[], featureLevel = NO_PACKS): void => {
-      if (results.length > 0) this.#time.plan(this.responseDelayMs, () => client.send({ results, featureLevel }));
+    /** Sent with the next results, so that a store that gives none stays silent. */
+    const notices: KvResultInit[] = [];
+    const respond = (results: KvResultInit[]): void => {
+      const send = () => client.send({ results: [...notices.splice(0), ...results], featureLevel: this.featureLevel });
+      if (results.length > 0) this.#time.plan(this.responseDelayMs, send);
+    };
+    const unpack = (operation: KvOperation): KvOperation[] => {
+      const calls = this.allowsPacks ? undefined : callsOf(operation);
+      if (calls !== undefined) notices.push({ id: operation.id, unpacked: true });
+      return calls ?? [operation];
     };
     const passes = (regionId: number, operation: KvOperation): boolean => {
       const command = operation.command.length > 0 ? Command.decode(operation.command) : undefined;
@@ -146,8 +170,9 @@ export class FaultProxy {
       return delivery === "serve" || delivery === "apply-and-drop";
     };
     client.listen({
-      onMessage: ({ hello, regions, cancelledId }) => {
+      onMessage: ({ hello, regions: packed, cancelledId }) => {
         if (this.hung.has(storeId)) return;
+        const regions = packed.map((region) => ({ ...region, operations: region.operations.flatMap(unpack) }));
         const operations = regions.flatMap((region) => region.operations).length;
         if (operations > 0) this.messages.push({ storeId, operations, regions: regions.length });
         const passed = regions.map(({ regionId, confVer, version, timeoutMs, operations }) => ({
@@ -165,14 +190,11 @@ export class FaultProxy {
       onClose: (error) => store.close(error),
     });
     store.listen({
-      onMessage: ({ hello, results, featureLevel }) => {
+      onMessage: ({ hello, results }) => {
         if (this.hung.has(storeId)) return;
         const pass = (): void => {
           if (hello !== null) client.send({ hello });
-          respond(
-            results.filter(({ id }) => !unanswered.has(id)),
-            this.allowsPacks ? featureLevel : NO_PACKS,
-          );
+          respond(results.filter(({ id }) => !unanswered.has(id)));
         };
         const distanceMs = this.distanceMs.get(storeId);
         if (distanceMs === undefined) pass();

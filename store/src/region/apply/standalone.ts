@@ -1,6 +1,6 @@
 /** The commands that have an entry to themselves, because they change the region as a whole or take long. */
 import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
-import { CommandKind, KeepChanges, ROUTED_KEYS_LEVEL, Sweep } from "@rhea/proto";
+import { CommandKind, KeepChanges, Sweep, rulesAt } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import type { Epoch } from "../../format/descriptor.js";
 import { touchedKeys } from "../commands/command-range.js";
@@ -66,7 +66,7 @@ const HANDLERS: Record<StandaloneKind, Handler> = {
       const { step, issuedAt, idempotency } = entryCommand.command;
       const issuedBefore = issuedAt === 0 ? Infinity : issuedAt;
       if (idempotency === null) sessions.expire(descriptor, step, time.timestamp, issuedBefore);
-      else if (entryCommand.featureLevel < ROUTED_KEYS_LEVEL)
+      else if (!rulesAt(entryCommand.featureLevel).routesIdempotencyKeys)
         sessions.keys.expireClaimed(step, time.timestamp, issuedBefore);
       else sessions.keys.expire(time.timestamp, idempotency.maxBytes || undefined);
     }),

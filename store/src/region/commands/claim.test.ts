@@ -3,7 +3,6 @@ import { RheaError } from "@rhea/common";
 import { Command, CommandKind, decodeLoggedCommand, toBytes, type CommandInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../../base/api.js";
 import { admitCommand } from "../../service/admit.js";
-import { permissionsOf } from "../../service/grants.js";
 import { checkCommand } from "./table.js";
 
 const idempotency = { fingerprint: Buffer.alloc(8) };
@@ -24,17 +23,20 @@ describe("a command with an idempotency key", () => {
 
   for (const [what, init] of Object.entries({
     "a claim without a key": { idempotency: null },
-    "a key without an id": { clientId: Buffer.alloc(0) },
+    "a key without an id": {
+      kind: CommandKind.CMD_PUT,
+      key: Buffer.from("k"),
+      value: Buffer.from("v"),
+      clientId: Buffer.alloc(0),
+    },
     "a short fingerprint": { idempotency: { fingerprint: Buffer.alloc(7) } },
     "a list": { kind: CommandKind.CMD_PUT_LIST, entries: [{ key: Buffer.from("k") }] },
   }))
     it(`is refused as ${what}`, () =>
       assert.throws(() => checkCommand(Command.decode(encode(init)), 50), { code: "INVALID_ARGUMENT" }));
 
-  it("can be claimed by a user without grants, but not with any data", () => {
-    const options = { permissionsOf: () => permissionsOf([]) } as unknown as StoreEngineOptions;
-    const isRefused = (init: CommandInit): boolean =>
-      admitCommand(encode(init), { clusterId: 1, role: "client", name: "ada" }, options) instanceof RheaError;
-    assert.deepEqual([{}, { value: Buffer.from("v") }, { key: Buffer.alloc(100) }].map(isRefused), [false, true, true]);
+  it("cannot be claimed by a client", () => {
+    const refusal = admitCommand(encode(), undefined, {} as StoreEngineOptions);
+    assert.equal(refusal instanceof RheaError && refusal.code, "PERMISSION_DENIED");
   });
 });

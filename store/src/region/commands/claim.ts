@@ -1,7 +1,4 @@
-/**
- * CMD_CLAIM: replaces the result of an idempotency key, and changes no row (docs/internals/idempotency-keys.md). A
- * gateway of 0.4.0 sends one without a result before each write, for which it needs no grant.
- */
+/** CMD_CLAIM: replaces the result of an idempotency key, and changes no row (docs/internals/idempotency-keys.md). */
 import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { applied } from "./decision.js";
@@ -12,7 +9,7 @@ function check({ idempotency }: Command): void {
 
 /** The rule for CMD_CLAIM in `table.ts`. A full disk takes it, because a delete needs it. */
 export const CLAIM_RULE = {
-  from: "client",
+  from: "store",
   keys: "none",
   conflicts: "none",
   grows: false,

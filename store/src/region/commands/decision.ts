@@ -4,9 +4,9 @@
 import { toLatin1 } from "@rhea/common";
 import {
   EXHAUSTED_SEQUENCES_LEVEL,
-  KEPT_TTLS_LEVEL,
   MIN_LEVEL,
   LIMITS,
+  rulesAt,
   type CommandResultInit,
   type KeyValue,
   type Origin,
@@ -46,7 +46,7 @@ export interface ApplyContext {
 
 /** Whether updates keep TTLs in this entry. */
 export const keepsTtls = ({ featureLevel = MIN_LEVEL }: Pick<ApplyContext, "featureLevel">): boolean =>
-  featureLevel >= KEPT_TTLS_LEVEL;
+  rulesAt(featureLevel).keepsTtls;
 
 /** The region's parts of the ranges that a command checks. */
 export interface ScannedRanges {

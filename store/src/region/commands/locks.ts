@@ -5,11 +5,11 @@
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import {
   CommandKind,
-  LOCK_LEASE_LEVEL,
   LOCK_LIMITS,
   decodeLock,
   encodeLock,
   ownerOf,
+  rulesAt,
   type Command,
   type LockCommand,
   type LockRecord,
@@ -31,7 +31,7 @@ const isOwn = (held: LockRecord, requested: LockCommand): boolean =>
   Buffer.compare(held.acquirer, requested.acquirer) === 0;
 
 function leaseOf({ leaseMs }: LockCommand, { featureLevel = 0 }: ApplyContext, held?: LockRecord): number | undefined {
-  return featureLevel < LOCK_LEASE_LEVEL ? held?.leaseMs : Math.max(leaseMs, held?.leaseMs ?? 0);
+  return rulesAt(featureLevel).recordsLeaseLength ? Math.max(leaseMs, held?.leaseMs ?? 0) : held?.leaseMs;
 }
 
 /** An acquirer that retries has missed or abandoned its earlier grant, so it gets a new one. */

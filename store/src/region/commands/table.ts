@@ -3,17 +3,7 @@
  * not compile.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import {
-  KEPT_TTLS_LEVEL,
-  LISTED_PACKS_LEVEL,
-  MIN_LEVEL,
-  CommandKind,
-  LIMITS,
-  TxnStepKind,
-  maxKeysOf,
-  type Command,
-  type KeyValue,
-} from "@rhea/proto";
+import { MIN_LEVEL, CommandKind, LIMITS, TxnStepKind, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
 import {
   checkEntries,
@@ -71,7 +61,7 @@ export interface CommandRule {
   readonly grows: boolean;
   /**
    * Present if the command accepts `ttlMs`. Says what happens to a key's existing expiry when the command has no TTL.
-   * `updates`: as `keeps`, but as `clears` below `KEPT_TTLS_LEVEL`. `extends`: it must have one, and `decide` sets the
+   * `updates`: as `keeps`, but as `clears` without `keepsTtls`. `extends`: it must have one, and `decide` sets the
    * expiry.
    */
   readonly ttl?: "clears" | "keeps" | "updates" | "extends";
@@ -319,8 +309,6 @@ export function needsSpace(command: Command): boolean {
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
-  if (command.clearTtl && command.kind === CommandKind.CMD_MERGE) return KEPT_TTLS_LEVEL;
-  if (command.seqs.length > 0) return LISTED_PACKS_LEVEL;
   return ruleOf(command).level ?? MIN_LEVEL;
 }
 

@@ -157,7 +157,7 @@ export function recordKeyOf(command: Command, attemptId: string, { start, end }:
 
 /**
  * Expresses a command of {@link CROSS_REGION_KINDS} as operations. A procedure's writes are not known before it runs.
- * `mayKeepTtls`: false to evaluate an entry below `KEPT_TTLS_LEVEL`. A prepare names its operations, so it needs no
+ * `mayKeepTtls`: false to evaluate an entry from before that rule. A prepare names its operations, so it needs no
  * level.
  */
 export function operationsOf({ kind, entries, ttlMs, clearTtl }: Command, mayKeepTtls = true): readonly KeyValue[] {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
-import { RESTORE_CHECK_LEVEL } from "@rhea/proto";
 import { Registry } from "prom-client";
 import type { RheaClusterSpec } from "../../../api/index.js";
 import { withBackupConditions } from "../../../backup/index.js";
@@ -92,7 +91,6 @@ describe("a fixed source in spec.restoreFrom", () => {
       const { api, environment, reconcile } = setUp({ backup, restoreFrom }, "closed");
       const args = () => api.get(RESOURCES.pods, "demo-restore")?.spec?.containers[0]?.args?.join(" ") ?? "";
       const isHere = !("source" in restoreFrom);
-      environment.view = { featureLevel: RESTORE_CHECK_LEVEL };
       await reconcile();
       assert.match(args(), new RegExp(`--from=${backup.destination.s3.url} .*--bootstrap=check`));
       assert.equal(args().includes("--id=p1"), isHere);

@@ -13,8 +13,6 @@ import {
 } from "../../../certificates/index.js";
 import { splitPem } from "../../../certificates/parse.js";
 import { RESOURCES, type CertificateRequest } from "../../../kube/index.js";
-import { REQUEST_TIME_LEVEL } from "../../../plan/index.js";
-import { view as viewOf } from "../../../plan/testing/plan-fixture.js";
 import { CLUSTER_LABEL, KEYSPACE_CLUSTER_LABEL, type ClusterIdentity } from "../../../specs/index.js";
 import { CLUSTERS } from "../deps.js";
 import { STORE, makeCertificateFixture } from "../testing/certificate-fixture.js";
@@ -94,7 +92,7 @@ async function imitate(certPem: string, issuer: Issuer, nowMs: number): Promise<
   return Buffer.from(certificate, "base64").toString();
 }
 
-async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER, view?: object) {
+async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER) {
   const cluster = makeCertificateFixture({ tls, etcd: { enabled: true } }, START_MS);
   const { fixture, sync, read, nowMs } = cluster;
   const issuer: Issuer = { ca: await newCa("first"), ...more };
@@ -102,7 +100,7 @@ async function makeCluster(more: Partial<Issuer> = {}, tls: object = ISSUER, vie
   let answers = 0;
   /** One reconcile, after which the issuer answers. Returns what is blocked. */
   const step = async (advanceMs = 1_000) => {
-    const { blocked } = await sync(advanceMs, view && { view });
+    const { blocked } = await sync(advanceMs);
     for (const request of (await requests()).filter(({ status }) => status === undefined)) {
       fixture.edit(REQUESTS, request.metadata!.name!, { status: await answer(request, issuer, nowMs()) });
       answers++;
@@ -384,17 +382,6 @@ describe("tls.issuerRef @slow", function () {
     edit({ spec: { tls: { revokeAdminCertificatesBefore: new Date(revokedMs).toISOString() } } });
     assert.equal(await steps(2), "");
     assert.ok(leaf("demo-client").issuedAtMs >= revokedMs);
-  });
-
-  it("writes no backdated certificate that servers of the previous release would refuse as revoked", async () => {
-    const view = { ...viewOf(), featureLevel: REQUEST_TIME_LEVEL - 1 };
-    const { steps, edit, leaf, nowMs } = await makeCluster({ backdateMs: 30_000 }, ISSUER, view);
-    await steps(3);
-    const revokedMs = nowMs();
-    edit({ spec: { tls: { revokeAdminCertificatesBefore: new Date(revokedMs).toISOString() } } });
-    assert.match(await steps(4, 5_000), /backdated/);
-    assert.equal(await steps(12, 5_000), "");
-    assert.ok(leaf("demo-client").notBeforeMs >= revokedMs);
   });
 
   it("uses a certificate that is backdated by more than it lasts for two thirds of its time", async () => {

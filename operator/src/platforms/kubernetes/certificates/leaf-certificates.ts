@@ -5,7 +5,7 @@ import { MIN_LEVEL, RevocationList } from "@rhea/proto";
 import { routeDnsNames } from "../../../api/index.js";
 import type { DesiredLeaf } from "../../../certificates/index.js";
 import { defined } from "../../../defined.js";
-import { REQUEST_TIME_LEVEL, hasLeft, type Action, type Observed } from "../../../plan/index.js";
+import { hasLeft, type Action, type Observed } from "../../../plan/index.js";
 import {
   clientSecretName,
   etcdHost,
@@ -70,9 +70,6 @@ export function desiredLeaves(
   const revoked = new RevocationList(
     [...declared, ...(view?.config.revocations?.list ?? [])].filter(({ beforeMs }) => beforeMs <= wallMs),
   );
-  const isBelowLevel = view !== undefined && (view.featureLevel ?? 0) < REQUEST_TIME_LEVEL;
-  const withDating = (leaf: DesiredLeaf): DesiredLeaf =>
-    isBelowLevel && (leaf.revokedBeforeMs ?? 0) > 0 ? { ...leaf, isRevokedByValidity: true } : leaf;
   return [
     ...namesOf(pds, "addPd").map((name) => ({ ...memberLeaf(identity, domain, "pd", name), ...addresses })),
     ...namesOf(stores, "addStore").map((name) => ({
@@ -85,9 +82,7 @@ export function desiredLeaves(
       const leaf = clientLeaf(identity, userSecretName(identity, name), "client", name, revoked);
       return { ...leaf, ...defined({ teamSinceMs: teamUsers.get(leaf.name)?.sinceMs }) };
     }),
-  ]
-    .map(withDating)
-    .map(withAddressEntries);
+  ].map(withAddressEntries);
 }
 
 /** Clients match an IP address only against a certificate's IP entries, so addresses in `dnsNames` move there. */

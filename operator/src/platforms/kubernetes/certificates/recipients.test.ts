@@ -27,7 +27,7 @@ describe("taking a namespace off secretNamespaces @slow", () => {
     const step = async (advanceMs: number) => {
       await cluster.sync(advanceMs);
       await syncSecretCopies({ deps, reconcilerState: new ReconcilerState("cluster-1"), objects: fixture.objects() });
-      const state = observed({ wallMs: nowMs(), administrator: { name: "admin", notBeforeMs: 0 }, view: view() });
+      const state = observed({ wallMs: nowMs(), administrator: { name: "admin", issuedAtMs: 0 }, view: view() });
       const { actions } = plan(state, wanted({ revocations: fixture.objects().desired.revocations }), NOW);
       const list = actions.flatMap((one) => (one.kind === "setClusterConfig" && one.config.revocations?.list) || []);
       return ["gone", "kept"].filter((namespace) => {

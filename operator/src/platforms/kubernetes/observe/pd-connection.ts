@@ -148,8 +148,8 @@ export function observeAdministrator(
   const { cert } = credentialsOf(deps, objects) ?? {};
   if (cert === undefined) return {};
   try {
-    const { notBeforeMs, issuedAtMs: requestedAtMs } = describeCertificate(cert);
-    return { administrator: { name: clientSecretName(objects.identity), notBeforeMs, requestedAtMs } };
+    const { issuedAtMs } = describeCertificate(cert);
+    return { administrator: { name: clientSecretName(objects.identity), issuedAtMs } };
   } catch {
     return {}; // this reconcile replaces an unreadable certificate
   }

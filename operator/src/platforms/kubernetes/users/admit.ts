@@ -8,7 +8,7 @@
  *   in PD's list of revocations, which is bounded and never shrinks.
  */
 import type { Rng } from "@rhea/common";
-import { QUOTAS_LEVEL, USER_LIMITS, User, userProblem } from "@rhea/proto";
+import { USER_LIMITS, User, userProblem } from "@rhea/proto";
 import {
   DEFAULT_MAX_USERS,
   boundProblem,
@@ -148,11 +148,6 @@ function admit(
   }
   if (!mayHave(user)) return waiting("ClusterPaused", "it gains no access until its cluster is in mode Reconcile");
   if (before === undefined && view === undefined) return waiting("ClusterNotReady", "PD has not answered yet");
-  if (before === undefined && (view?.featureLevel ?? 0) < QUOTAS_LEVEL)
-    return waiting(
-      "ClusterNotReady",
-      `RheaUsers need feature level ${QUOTAS_LEVEL} (Rhea 0.5) on all the cluster's members`,
-    );
   if (claim.kind === "unknown" && !isStandby && (before === undefined || grants.length < access.grants.length))
     return waiting("ClusterNotReady", `it is not known yet whether ${teamPrefix(namespace)} is in use: ${claim.why}`);
   roster.put(user);

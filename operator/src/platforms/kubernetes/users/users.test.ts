@@ -301,26 +301,6 @@ describe("a RheaUser @slow", () => {
       assert.deepEqual(fixture.pd.revoked.entries, []);
     });
 
-  it("waits for feature level 13, as does a quota in spec.users", async () => {
-    const fixture = await startTeams();
-    fixture.pd.featureLevel = 12;
-    fixture.editCluster({ spec: { users: [{ name: "ops", quota: "1Mi", grants: [] }] } });
-    fixture.apply(APP);
-    await fixture.settle();
-    assert.equal(JSON.stringify(fixture.pd.users), '[{"name":"ops","grants":[]}]');
-    assert.match(fixture.health(APP), /^Reconciling ClusterNotReady: .*level 13/);
-    assert.match(
-      JSON.stringify(fixture.api.get(CLUSTERS, "demo")?.status),
-      /no quota is in force until .* level 13: ops/,
-    );
-    fixture.pd.featureLevel = 13;
-    await fixture.settle();
-    assert.deepEqual(
-      fixture.pd.users.map(({ quotaBytes }) => quotaBytes),
-      [2 ** 20, GI],
-    );
-  });
-
   it("says what is missing without a gateway", async () => {
     const fixture = await withApp();
     fixture.editCluster({ spec: { gateway: null } });

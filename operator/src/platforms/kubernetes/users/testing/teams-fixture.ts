@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Admin, RheaClient } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
-import { QUOTAS_LEVEL, RevocationList, UserUsage, usersProblem, type Revocation, type UserInit } from "@rhea/proto";
+import { FEATURE_LEVEL, RevocationList, UserUsage, usersProblem, type Revocation, type UserInit } from "@rhea/proto";
 import { claimPrefix } from "@rhea/resources/data";
 import { createRandom } from "@rhea/testkit";
 import type { RheaClusterSpec, RheaUserSpec } from "../../../../api/index.js";
@@ -48,7 +48,7 @@ export class TeamsFixture {
   readonly api: Fixture;
   nowMs = Date.parse("2026-05-01T12:00:00Z");
   readonly pd = {
-    featureLevel: QUOTAS_LEVEL,
+    featureLevel: FEATURE_LEVEL,
     users: [] as UserInit[],
     revoked: new RevocationList(),
     bytes: 0,

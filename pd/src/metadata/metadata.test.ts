@@ -59,6 +59,27 @@ describe("IdAllocator", () => {
   });
 });
 
+describe("the invariants of PD's records", () => {
+  const sample = (regionId: number, startKey: string, endKey: string) =>
+    sampleDescriptor(regionId, [1], [], { startKey, endKey });
+  const overlapping = [sample(4, "m", ""), sample(2, "", "g"), sample(3, "g", "n")];
+  for (const [what, write, message] of [
+    ["a lower end of the ids", (records: Records) => records.moveIdEnd(100, 50), /100, would become 50/],
+    ["a lower feature level", (records: Records) => records.saveFeatureLevel(13), /level 14 would become 13/],
+    ["overlapping regions", (records: Records) => records.replaceRegions(overlapping), /3 .* overlap region 4/],
+  ] as const)
+    it(`refuse ${what}, and write nothing`, async () => {
+      const metadata = new MemoryMetadata();
+      const [earlier, records] = [new Records(metadata), new Records(metadata)];
+      await earlier.moveIdEnd(2, 100);
+      await earlier.saveFeatureLevel(14);
+      await earlier.saveRegions([sample(9, "", "")], []);
+      const before = await records.load(0);
+      await assert.rejects(write(records), { name: "InvariantError", message });
+      assert.deepEqual(await records.load(0), before);
+    });
+});
+
 describe("WriteBehind", () => {
   it("writes a region's latest state only, and tries again after a failure", async () => {
     const time = new VirtualTime();

@@ -2,7 +2,7 @@
  * What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `timestamps`, `store/ID`,
  * `pins/ID`, `region/ID`, `operation/ID`, `member/ID`, `guest/ID`, `former/ID` (ids as 16 hexadecimal digits).
  */
-import { InvariantError, RheaError } from "@rhea/common";
+import { InvariantError, RheaError, invariant } from "@rhea/common";
 import {
   ClusterConfig,
   Operation,
@@ -18,8 +18,10 @@ import {
   type PdBootstrapRecordInit,
 } from "@rhea/proto";
 import {
+  describeRegion,
   pinsFromProto,
   pinsToProto,
+  rangesOverlap,
   regionFromProto,
   regionToProto,
   storeFromRecord,
@@ -81,6 +83,7 @@ export class Records {
   readonly #metadata: MetadataStore;
   /** Raft applies writes in the order of their proposal, so `close` waits only for the last. */
   #lastWrite: Promise<unknown> = Promise.resolve();
+  #featureLevel = 0;
   #isClosed = false;
 
   constructor(metadata: MetadataStore) {
@@ -92,12 +95,18 @@ export class Records {
     return this.#metadata;
   }
 
+  /** The level that was loaded, or that a write since may have stored. */
+  get featureLevel(): number {
+    return this.#featureLevel;
+  }
+
   /** Reads everything. Call after leadership is confirmed. `nowMs`: where the clocks of resumed operations start. */
   async load(nowMs: number): Promise<PersistedState> {
     const one = async (key: string) => (await this.#metadata.scan(key)).find((entry) => entry.key === key)?.value;
     const [bootstrap, config, ids] = [await one(CLUSTER_KEY), await one(CONFIG_KEY), await one(IDS_KEY)];
     const feature = await one(FEATURE_KEY);
     const featureLevel = feature === undefined ? 0 : PdFeatureLevel.decode(feature).level;
+    this.#featureLevel = featureLevel;
     await this.#metadata.raiseFeatureLevel(featureLevel);
     const loss = await one(LOSS_KEY);
     const stores = await this.#metadata.scan("store/");
@@ -142,6 +151,8 @@ export class Records {
 
   /** Persists the feature level. PD's own log entries may then use that level too. */
   async saveFeatureLevel(level: number): Promise<void> {
+    invariant(level >= this.#featureLevel, `the feature level ${this.#featureLevel} would become ${level}`);
+    this.#featureLevel = level;
     await this.#put([{ key: FEATURE_KEY, value: PdFeatureLevel.encode({ level }).finish() }]);
     await this.#metadata.raiseFeatureLevel(level);
   }
@@ -155,8 +166,14 @@ export class Records {
     else await this.#delete([AWAITS_INIT_KEY]);
   }
 
-  /** Puts these regions in the place of all that are recorded. */
+  /** Puts these regions in the place of all that are recorded. Throws InvariantError if any overlap. */
   async replaceRegions(regions: readonly RegionDescriptor[]): Promise<void> {
+    const sorted = regions.toSorted((a, b) => (a.startKey < b.startKey ? -1 : 1));
+    for (const [at, region] of sorted.entries()) {
+      const next = sorted[at + 1];
+      if (next !== undefined && rangesOverlap(region, next))
+        throw new InvariantError(`${describeRegion(region)} would overlap ${describeRegion(next)}`);
+    }
     const wanted = new Set(regions.map(({ regionId }) => idKey("region", regionId)));
     const old = (await this.#metadata.scan("region/")).map(({ key }) => key).filter((key) => !wanted.has(key));
     for (let at = 0; at < old.length; at += BATCH) await this.#delete(old.slice(at, at + BATCH));
@@ -200,6 +217,7 @@ export class Records {
    * stale.
    */
   async moveIdEnd(from: number, to: number): Promise<boolean> {
+    invariant(to > from, `the end of the ids, ${from}, would become ${to}`);
     const expect = from === FIRST_ID ? undefined : PdIdWindow.encode({ end: from }).finish();
     return this.#compareAndPut(IDS_KEY, expect, PdIdWindow.encode({ end: to }).finish());
   }

@@ -5,8 +5,16 @@
  * They run synchronously, so what `validate` has found still holds when the map is updated. `operations` precedes
  * `checkers` and `answer`, so that one report can end an operation, start the next and send its first step.
  */
+import { InvariantError } from "@rhea/common";
 import type { OperationStepInit, RegionStats } from "@rhea/proto";
-import { peerById, regionFromProto, type Cluster, type RegionDescriptor, type RegionView } from "../cluster/index.js";
+import {
+  describeRegion,
+  peerById,
+  regionFromProto,
+  type Cluster,
+  type RegionDescriptor,
+  type RegionView,
+} from "../cluster/index.js";
 import type { OperationTable } from "../operations/index.js";
 import type { HeartbeatHandler, RegionReport } from "./pipeline.js";
 
@@ -71,14 +79,28 @@ function validate({ cluster, sendDestroy }: HandlerDependencies): HeartbeatHandl
 }
 
 /** Queues changes of range, epoch and peers; statistics are never persisted. */
-function persist({ saveRegion }: HandlerDependencies): HeartbeatHandler {
+function persist({ cluster, saveRegion }: HandlerDependencies): HeartbeatHandler {
   return {
     name: "persist",
-    handle(report) {
-      if (report.newer !== undefined) saveRegion(report.newer, report.evicts);
+    isRequired: true,
+    handle({ newer, evicts }) {
+      if (newer === undefined) return undefined;
+      checkReplaces(cluster, newer, evicts);
+      saveRegion(newer, evicts);
       return undefined;
     },
   };
+}
+
+/** Throws InvariantError if the region's epoch would fall, or it would overlap any but older regions that it evicts. */
+function checkReplaces({ regions }: Cluster, region: RegionDescriptor, evicts: readonly RegionView[]): void {
+  const own = regions.get(region.regionId);
+  if (own !== undefined && (region.version < own.version || region.confVer < own.confVer))
+    throw new InvariantError(`${describeRegion(own)} would become ${describeRegion(region)}`);
+  const other = regions
+    .scan(region.startKey, region.endKey, regions.size)
+    .find((one) => one !== own && !(one.version < region.version && evicts.includes(one)));
+  if (other !== undefined) throw new InvariantError(`${describeRegion(region)} would overlap ${describeRegion(other)}`);
 }
 
 /** Updates the region map, and tells stores to destroy the peers that have left. */

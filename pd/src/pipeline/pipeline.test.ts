@@ -55,6 +55,19 @@ describe("HeartbeatPipeline", () => {
     assert.equal(cluster.regions.get(7)?.leaderStoreId, 1);
   });
 
+  for (const [what, newer] of Object.entries({
+    "a lower confVer": { ...base, confVer: 4, version: 4 },
+    "a lower version": { ...base, confVer: 6, version: 2 },
+    "an overlap that evicts nothing": { ...base, regionId: 8, startKey: "m", version: 4 },
+  }))
+    it(`stores no region with ${what} that has passed validation`, () => {
+      const { pipeline, report, saved, failures, cluster } = setUp();
+      report(base, 1);
+      pipeline.registerHandler({ name: "bug", handle: (one) => void (one.newer = newer) }, "persist");
+      assert.equal(report(base, 1), "persist failed");
+      assert.deepEqual([saved, failures, cluster.regions.get(8)], [[7], ["persist"], undefined]);
+    });
+
   it("takes a newer epoch from an old leader, but not its leadership", () => {
     const { report, cluster } = setUp();
     report(base, 2, 8);

@@ -124,7 +124,6 @@ export class Coordinator {
       logger: reportLogger,
       isBootstrapped: () => this.isBootstrapped,
       wallMs: () => options.clock.wallMs(),
-      featureLevel: () => this.featureLevel(),
       raiseReplicaCounts: (plan) => this.config.raiseReplicaCounts(plan),
       wasRebuilt: persisted.bootstrap?.firstRegion === null,
       onChanged: options.onRecordsReplaced,

@@ -26,8 +26,6 @@ export interface MetadataLossOptions {
   readonly cluster: Cluster;
   readonly records: Records;
   readonly ids: IdAllocator;
-  /** The active feature level according to PD's own records. */
-  readonly featureLevel: () => number;
   /** Raises the configured numbers of voters and learners to at least these. */
   readonly raiseReplicaCounts: (counts: Pick<RebuildPlan, "replicas" | "learners">) => Promise<void>;
   readonly isBootstrapped: () => boolean;
@@ -215,7 +213,7 @@ export class MetadataLoss {
     await ids.endAt(nextId);
     await records.replaceRegions([]);
     await records.removeOperations();
-    await records.saveFeatureLevel(Math.max(featureLevel, this.#options.featureLevel()));
+    await records.saveFeatureLevel(Math.max(featureLevel, records.featureLevel));
     onChanged();
   }
 
@@ -244,7 +242,7 @@ export class MetadataLoss {
   }
 
   async #rebuild(plan: RebuildPlan): Promise<void> {
-    const { clusterId, records, ids, featureLevel, raiseReplicaCounts, logger, wallMs, onChanged } = this.#options;
+    const { clusterId, records, ids, raiseReplicaCounts, logger, wallMs, onChanged } = this.#options;
     if (this.#state === undefined || !this.isLost) return;
     const { regions, nextId, wasBootstrapped } = plan;
     const nowMs = Math.floor(wallMs());
@@ -259,7 +257,7 @@ export class MetadataLoss {
     // since the loss. A null first region marks the metadata as rebuilt.
     const restore = plan.isRestoring === true ? { backup: "", since: nowMs, atBootstrap: false } : null;
     if (wasBootstrapped) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs, restore });
-    await records.saveFeatureLevel(Math.max(plan.featureLevel, featureLevel()));
+    await records.saveFeatureLevel(Math.max(plan.featureLevel, records.featureLevel));
     const state = { ...this.#state, rebuiltAt: nowMs };
     await records.saveLoss(state);
     this.#state = state;

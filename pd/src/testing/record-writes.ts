@@ -12,6 +12,7 @@ import { NOW, sampleCluster, sampleDescriptor } from "./samples.js";
 /** The members of `Records` that write nothing. */
 export const READS = [
   "metadata",
+  "featureLevel",
   "load",
   "members",
   "config",

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { RheaError, sleep } from "@rhea/common";
 import { PdMethods, TIMESTAMP_LIMITS, type TimestampsResponse } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { MemoryMetadata } from "../metadata/index.js";
 import { TimestampOracle } from "./oracle.js";
-import type { TimestampRange } from "./hybrid-clock.js";
+import { HybridClock, type TimestampRange } from "./hybrid-clock.js";
 import { serveTimestamps } from "./timestamp-stream.js";
 
 const START_MS = 1_700_000_000_000;
@@ -58,6 +59,17 @@ describe("the oracle of timestamps", () => {
     const floorMs = a.windows[0]! - 1;
     await time.finish(a.oracle.skipTo(floorMs));
     assert((await a.take()).physicalMs >= floorMs);
+  });
+
+  it("stores no window that ends before the recorded one", async () => {
+    const { shared, member } = makeGroup();
+    await member().take();
+    const { mock: bug } = mock.method(HybridClock.prototype, "windowEndMs", () => START_MS);
+    const taking = member()
+      .take()
+      .finally(() => bug.restore());
+    await assert.rejects(taking, { name: "InvariantError", message: /would become 1700000000000/ });
+    assert.equal(shared.writes, 1);
   });
 
   it("follows the wall clock, and writes once per window and never while nobody asks", async () => {

@@ -2,7 +2,7 @@
  * The timestamp oracle (TSO). It issues timestamps below a persisted upper bound (the window), and checks for each
  * batch of requests that no other leader has raised that bound.
  */
-import { RheaError, sleep, type Environment } from "@rhea/common";
+import { RheaError, invariant, sleep, type Environment } from "@rhea/common";
 import { PdTimestampWindow, TIMESTAMP_LIMITS } from "@rhea/proto";
 import type { MetadataStore } from "../metadata/index.js";
 import { HybridClock, type TimestampRange } from "./hybrid-clock.js";
@@ -152,6 +152,7 @@ export class TimestampOracle {
 
   #replace(fromMs: number, toMs: number): Promise<boolean> {
     this.#requireOpen();
+    invariant(toMs > fromMs, `the end of the timestamps, ${fromMs}, would become ${toMs}`);
     return this.#options.metadata.compareAndPut(KEY, fromMs === 0 ? undefined : encode(fromMs), encode(toMs));
   }
 

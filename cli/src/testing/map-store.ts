@@ -1,15 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type {
-  CompareAndPutEntry,
-  Key,
-  Lock,
-  LockOwner,
-  PutEntry,
-  PutOptions,
-  RheaClient,
-  Value,
-  WriteOptions,
-} from "@rhea/client";
+import type { CompareAndPutEntry, Key, Lock, LockOwner, PutEntry, RheaClient, Value, WriteOptions } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 
 const READS = ["get", "containsKey", "ttl", "multiGet", "scan", "getLatestSequence", "readOwner"];
@@ -76,11 +66,14 @@ export class MapStore {
 
   #keyCalls(): Partial<RheaClient> {
     const { values } = this;
-    const put = this.#call("put", (key, value: Value, { keepTtl, ttlMs = Infinity }: PutOptions = {}) => {
-      if (keepTtl === true && !values.has(key)) return false;
-      this.#swap(key, value, keepTtl === true ? {} : { ttlMs });
-      return true;
-    });
+    const put = this.#call(
+      "put",
+      (key, value: Value, { keepTtl, ttlMs = Infinity }: WriteOptions & { keepTtl?: boolean | undefined } = {}) => {
+        if (keepTtl === true && !values.has(key)) return false;
+        this.#swap(key, value, keepTtl === true ? {} : { ttlMs });
+        return true;
+      },
+    );
     return {
       get: this.#call("get", (key) => this.#read(key)),
       containsKey: this.#call("containsKey", (key) => values.has(key)),

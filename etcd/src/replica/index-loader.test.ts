@@ -8,7 +8,7 @@ import { KeyspaceState } from "../state/keyspace-state.js";
 import { NO_END } from "../state/span.js";
 import type { MemoryPeer } from "../testing/memory-group.js";
 import { randomAsk } from "../testing/random-requests.js";
-import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
+import { Rig, keysUpTo } from "../testing/test-cluster.js";
 
 const TICK_MS = 2_000;
 

@@ -1,6 +1,14 @@
 /** Handlers of the ChangeUser and GetUsage RPCs. */
 import { RheaError, type Caller } from "@rhea/common";
-import { MAX_AUTOMATIC_REVOCATIONS, emptyPrefixProblem, type User, type ChangeUserRequest, type ChangeUserResponseInit, type GetUsageResponseInit, type SetClusterConfigRequest } from "@rhea/proto";
+import {
+  MAX_AUTOMATIC_REVOCATIONS,
+  emptyPrefixProblem,
+  type User,
+  type ChangeUserRequest,
+  type ChangeUserResponseInit,
+  type GetUsageResponseInit,
+  type SetClusterConfigRequest,
+} from "@rhea/proto";
 import type { Coordinator } from "./coordinator.js";
 
 /** Adds, replaces or removes one user. Unlike SetClusterConfig, it cannot undo another caller's change. */

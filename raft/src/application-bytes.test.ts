@@ -1,9 +1,9 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import { runInNewContext } from "node:vm";
 import { readWholeFile } from "@rhea/common";
+import { TestDisk } from "@rhea/testkit";
 import { EMPTY_CONF_STATE } from "./core/index.js";
 import { TestCluster } from "./node/testing/test-store.js";
-import { memoryDisk } from "./snapshot/memory-disk.js";
 import { snapshotWriter } from "./snapshot/snapshot-files.js";
 
 describe("the application's buffers", () => {
@@ -49,7 +49,7 @@ describe("the application's buffers", () => {
   });
 
   it("are written to a snapshot as they were at the call", async () => {
-    const disk = memoryDisk();
+    const disk = new TestDisk();
     const writer = snapshotWriter(disk, "saved", { index: 1, term: 1, confState: EMPTY_CONF_STATE, peers: [] });
     const state = Buffer.from("a");
     const writing = writer.write("state", state);

@@ -87,7 +87,7 @@ export type {
   UnknownPeerMessage,
   UserLog,
 } from "./node/index.js";
-export { fileSnapshotStorage, memorySnapshotStorage } from "./snapshot/index.js";
+export { fileSnapshotStorage } from "./snapshot/index.js";
 export type {
   FileSnapshotOptions,
   SnapshotOwner,

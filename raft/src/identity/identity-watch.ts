@@ -5,7 +5,6 @@
 import { isError } from "@rhea/common";
 import type { RheaError, Scheduler, TimerHandle } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
-import { identityVerifier, type Identity, type IdentityDirectories } from "./identity.js";
 
 const INTERVAL_MS = 1_000;
 /** A failed disk may not answer at all. */
@@ -31,22 +30,7 @@ export function watchIdentity(
   verify: () => Promise<RheaError | undefined>,
   scheduler: Scheduler,
   onFatal: (error: RheaError) => void,
-): IdentityWatch;
-/** Watches the files of `identity` in `places`; short for passing `identityVerifier(places, identity)`. */
-export function watchIdentity(
-  places: IdentityDirectories,
-  identity: Identity,
-  scheduler: Scheduler,
-  onFatal: (error: RheaError) => void,
-): IdentityWatch;
-/** Selects the overload by its argument count. */
-export function watchIdentity(
-  ...args:
-    | [() => Promise<RheaError | undefined>, Scheduler, (error: RheaError) => void]
-    | [IdentityDirectories, Identity, Scheduler, (error: RheaError) => void]
 ): IdentityWatch {
-  if (args.length === 4) return watchIdentity(identityVerifier(args[0], args[1]), args[2], args[3]);
-  const [verify, scheduler, onFatal] = args;
   let timer: TimerHandle | undefined;
   let isClosed = false;
   const schedulePoll = (): void => {

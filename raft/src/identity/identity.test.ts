@@ -203,10 +203,12 @@ describe("identity", () => {
     assert.equal(existsSync(at("log")), false);
   });
 
-  it("is watched by its directories and identity as well as by a verifier", async () => {
+  it("is watched until a directory is lost", async () => {
     const claimed = await claimIdentity(places);
     const scheduler: Scheduler = { ...nodeScheduler, setTimer: (_, run) => nodeScheduler.setTimer(0, run) };
-    const lost = new Promise<RheaError>((resolve) => watchIdentity(places, claimed, scheduler, resolve));
+    const lost = new Promise<RheaError>((resolve) =>
+      watchIdentity(() => verifyIdentity(places, claimed), scheduler, resolve),
+    );
     renameSync(at("log"), at("elsewhere"));
     assert.equal((await lost).code, "DISK_LOST");
   });

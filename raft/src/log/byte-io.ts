@@ -57,11 +57,6 @@ export class ByteWriter {
     this.#view.setUint8(at, value);
   }
 
-  u16(value: number): void {
-    const at = this.skip(2);
-    this.#view.setUint16(at, value, true);
-  }
-
   u32(value: number): void {
     const at = this.skip(4);
     this.#view.setUint32(at, value, true);

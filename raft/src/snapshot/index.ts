@@ -4,5 +4,4 @@
  */
 export { fileSnapshotStorage } from "./file-snapshots.js";
 export type { FileSnapshotOptions } from "./file-snapshots.js";
-export { memorySnapshotStorage } from "./memory-snapshots.js";
 export type { SnapshotOwner, SnapshotPosition, SnapshotStorage, StorageContents, StoredSnapshot } from "./api.js";

@@ -2,7 +2,6 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import type { Disk } from "@rhea/common";
 import { createRandom, createSimDisk, TestDisk, VirtualTime } from "@rhea/testkit";
 import { fileSnapshotStorage } from "./file-snapshots.js";
-import { memorySnapshotStorage } from "./memory-snapshots.js";
 import { describeSnapshotStorage, readSnapshot, saveSnapshot } from "../testing/snapshot-storage-suite.js";
 
 const OWNER = { groupId: 7, peerId: 11 };
@@ -10,11 +9,6 @@ const OWNER = { groupId: 7, peerId: 11 };
 describeSnapshotStorage("files", () => {
   const disk = new TestDisk();
   return () => fileSnapshotStorage({ disk, directory: "data/state" });
-});
-
-describeSnapshotStorage("memory", () => {
-  const storage = memorySnapshotStorage();
-  return () => storage;
 });
 
 describe("snapshot storage: crashes", () => {

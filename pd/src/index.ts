@@ -5,7 +5,7 @@
  */
 export { DEFAULT_SETTINGS } from "./cluster/index.js";
 export type { ClusterSettings } from "./cluster/index.js";
-export { MemoryMetadata, openEngineMetadata } from "./metadata/index.js";
+export { openEngineMetadata } from "./metadata/index.js";
 export type { MetadataEntry, MetadataStore } from "./metadata/index.js";
 export type { HeartbeatHandler, RegionReport } from "./pipeline/index.js";
 export { startMember } from "./process/index.js";

@@ -9,7 +9,6 @@ export { IdAllocator } from "./id-allocator.js";
 export type { EngineMetadataOptions, EngineMetadataStore } from "./engine-metadata.js";
 export { FIRST_MEMBER, markReady, openMemberIdentity, setMemberId, verifyMemberIdentity } from "./member-identity.js";
 export type { MemberIdentity } from "./member-identity.js";
-export { MemoryMetadata } from "./memory-metadata.js";
 export type { MetadataEntry, MetadataStore } from "./metadata-store.js";
 export { FIRST_ID, Records } from "./records.js";
 export type { PersistedState } from "./records.js";

@@ -4,7 +4,7 @@ import { VirtualTime } from "@rhea/testkit";
 import { sampleDescriptor } from "../testing/samples.js";
 import { regionToProto } from "../cluster/index.js";
 import { IdAllocator } from "./id-allocator.js";
-import { MemoryMetadata } from "./memory-metadata.js";
+import { MemoryMetadata } from "../testing/memory-metadata.js";
 import { Records } from "./records.js";
 import { WriteBehind } from "./write-behind.js";
 

@@ -7,7 +7,7 @@ import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { READS, WRITES } from "../testing/record-writes.js";
-import { MemoryMetadata } from "./memory-metadata.js";
+import { MemoryMetadata } from "../testing/memory-metadata.js";
 import { Records } from "./records.js";
 
 const FOLDER = new URL("fixtures/", import.meta.url);

@@ -4,7 +4,7 @@ import { FEATURE_LEVEL, PdMethods } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { MemberRegistry } from "../members/index.js";
-import { MemoryMetadata } from "../metadata/index.js";
+import { MemoryMetadata } from "../testing/memory-metadata.js";
 import { createPd, type PdOptions } from "./pd.js";
 
 const [OWN, FORMER] = [{ clusterId: 5 }, { clusterId: 7 }];

@@ -13,7 +13,7 @@ import {
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { MemberRegistry } from "../members/index.js";
-import { MemoryMetadata } from "../metadata/index.js";
+import { MemoryMetadata } from "../testing/memory-metadata.js";
 import { overWire } from "../testing/requests.js";
 import { createPd, type PdOptions } from "./pd.js";
 

@@ -4,7 +4,8 @@ import { FEATURE_LEVEL, PdMethods } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { MemberRegistry } from "../members/index.js";
-import { MemoryMetadata, Records, type MetadataEntry } from "../metadata/index.js";
+import { Records, type MetadataEntry } from "../metadata/index.js";
+import { MemoryMetadata } from "../testing/memory-metadata.js";
 import type { Coordinator } from "./coordinator.js";
 import { createPd } from "./pd.js";
 

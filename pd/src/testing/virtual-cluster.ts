@@ -25,7 +25,7 @@ import {
   type RegionPeer,
 } from "../cluster/index.js";
 import { MemberRegistry } from "../members/index.js";
-import { MemoryMetadata } from "../metadata/index.js";
+import { MemoryMetadata } from "./memory-metadata.js";
 import { bootstrap } from "../service/cluster-api.js";
 import { createPd, type Coordinator, type Pd } from "../service/index.js";
 import type { Listener } from "../service/sessions.js";

@@ -3,7 +3,7 @@ import { mock } from "node:test";
 import { RheaError, sleep } from "@rhea/common";
 import { PdMethods, TIMESTAMP_LIMITS, type TimestampsResponse } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
-import { MemoryMetadata } from "../metadata/index.js";
+import { MemoryMetadata } from "../testing/memory-metadata.js";
 import { TimestampOracle } from "./oracle.js";
 import { HybridClock, type TimestampRange } from "./hybrid-clock.js";
 import { serveTimestamps } from "./timestamp-stream.js";

@@ -1,7 +1,7 @@
 /** A metadata store in memory, for tests: one member that leads unless told otherwise. */
 import { RheaError } from "@rhea/common";
 import type { MemberGroup } from "../members/index.js";
-import type { MetadataEntry, MetadataStore } from "./metadata-store.js";
+import type { MetadataEntry, MetadataStore } from "../metadata/index.js";
 
 /** The state outlives a store object, as a disk would: pass the same map again to "restart". */
 export class MemoryMetadata implements MetadataStore {

@@ -44,9 +44,19 @@ export interface Scheduler {
   nextTurn(run: () => void): void;
 }
 
-/** Resolves after `delayMs`. It cannot be cancelled. */
-export function sleep(scheduler: Scheduler, delayMs: number): Promise<void> {
-  return new Promise((resolve) => scheduler.setTimer(delayMs, resolve));
+/** Resolves after `delayMs`, or as soon as `signal` is aborted. */
+export function sleep(scheduler: Scheduler, delayMs: number, signal?: AbortSignal): Promise<void> {
+  if (signal === undefined) return new Promise((resolve) => scheduler.setTimer(delayMs, resolve));
+  if (signal.aborted) return Promise.resolve();
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = scheduler.setTimer(Math.max(0, delayMs), end);
+    signal.addEventListener("abort", end);
+  });
 }
 
 export interface Rng {

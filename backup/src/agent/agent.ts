@@ -3,7 +3,7 @@
  * backup followed by increments. Three loops run concurrently, so that neither PD nor maintenance delays a restore
  * point.
  */
-import { RheaError, backoffMs, type Environment } from "@rhea/common";
+import { RheaError, backoffMs, sleep, type Environment } from "@rhea/common";
 import { LAST_POINT_WAIT_MS } from "@rhea/proto";
 import { gapsError } from "../cut/key-ranges.js";
 import { compactRepository } from "../repository/compaction.js";
@@ -12,7 +12,7 @@ import { entryNamed, parseChain, pointId, rfc3339, type ManifestEntry } from "..
 import type { ClusterMetadata } from "../repository/restore-point.js";
 import { applyRetention, type MaintenanceOptions } from "../repository/retention.js";
 import type { ArchiveHead } from "../repository/sites.js";
-import { cancellable, pause } from "./cancellation.js";
+import { cancellable } from "./cancellation.js";
 import { ChainWriter, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
 import { ClusterClock, agreedTime } from "./cluster-clock.js";
@@ -126,7 +126,7 @@ export class BackupAgent {
       this.#metadataFailures.attempt("reading settings from PD", async () => {
         this.#metadata = (await readMetadata()) ?? this.#metadata;
       });
-    await Promise.race([refreshMetadata(), pause(env.scheduler, METADATA_WAIT_MS, signal)]);
+    await Promise.race([refreshMetadata(), sleep(env.scheduler, METADATA_WAIT_MS, signal)]);
     void this.#repeat(intervalMs, refreshMetadata);
     await Promise.all([
       this.#repeat(intervalMs, () => this.#queueRound(this.#options.hasStandby?.() === true)),
@@ -138,7 +138,7 @@ export class BackupAgent {
   async writeLastPoint(): Promise<void> {
     const { env, signal } = this.#options;
     if (this.#writer?.state === undefined) return;
-    const written = await Promise.race([this.#queueRound(true), pause(env.scheduler, LAST_POINT_WAIT_MS, signal)]);
+    const written = await Promise.race([this.#queueRound(true), sleep(env.scheduler, LAST_POINT_WAIT_MS, signal)]);
     if (written === undefined)
       env.logger.log("warn", "stopping without a last restore point: recent writes may not be archived");
   }
@@ -168,7 +168,7 @@ export class BackupAgent {
     while (!signal.aborted) {
       const nextMs = env.clock.monotonicMs() + intervalMs;
       await work();
-      await pause(env.scheduler, nextMs - env.clock.monotonicMs(), signal);
+      await sleep(env.scheduler, nextMs - env.clock.monotonicMs(), signal);
     }
   }
 

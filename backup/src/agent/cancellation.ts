@@ -2,20 +2,6 @@ import { RheaError, type Scheduler } from "@rhea/common";
 import { listFolders } from "../objects/object-store.js";
 import type { Repository } from "../repository/restore-point.js";
 
-/** Resolves after `delayMs`, or as soon as `signal` is aborted. */
-export function pause(scheduler: Scheduler, delayMs: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = scheduler.setTimer(Math.max(0, delayMs), end);
-    signal.addEventListener("abort", end);
-  });
-}
-
 /** Stops waiting after `limitMs`, or with the reason of `signal`. The work goes on. */
 export function within<T>(
   scheduler: Scheduler,

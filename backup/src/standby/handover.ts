@@ -2,10 +2,10 @@
  * The primary's part of a switchover. Until its last step the cluster is still the primary by its record, so a failure
  * or a crash only opens the fences again.
  */
-import { RowBlockWriter } from "@rhea/common";
+import { RowBlockWriter, sleep } from "@rhea/common";
 import { FenceMode, ROW_KINDS } from "@rhea/proto";
 import type { AgentOptions, BackupAgent } from "../agent/agent.js";
-import { pause, within } from "../agent/cancellation.js";
+import { within } from "../agent/cancellation.js";
 import { entryNamed, isAtOrAfter, type ManifestEntry } from "../repository/names.js";
 import {
   bestInformed,
@@ -83,7 +83,7 @@ export async function handOver(dependencies: Dependencies, successorId: number):
       throw refusal("CANCELLED", `standby ${successorId} no longer asks to be the primary`);
     if (successor.position !== undefined && isAtOrAfter(successor.position.manifest.name, final.entry.name)) break;
     if (env.clock.monotonicMs() >= endMs) throw late(unconfirmed);
-    await pause(env.scheduler, HANDOVER_POLL_MS / 2, signal);
+    await sleep(env.scheduler, HANDOVER_POLL_MS / 2, signal);
   }
   await site.setMode(FenceMode.FENCE_MIRROR);
   const handover = { timestampsEndMs: await site.calls.closeGate(site.generation, site.call), locks };

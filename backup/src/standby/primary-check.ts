@@ -1,6 +1,6 @@
 /** Decides whether the stores of a cluster with a standby may open after their start (docs/internals/standby.md). */
+import { sleep } from "@rhea/common";
 import { PrimaryCheck, type ClusterInfoResponse } from "@rhea/proto";
-import { pause } from "../agent/cancellation.js";
 import { SiteReader, bestInformed, currentEpoch, putSiteObject, siteOf, type SiteRecord } from "../repository/sites.js";
 import type { LocalSite } from "./local-site.js";
 import { fromLocation, type RoleOptions } from "./role-options.js";
@@ -55,7 +55,7 @@ export class PrimaryChecker {
     this.#hasProbeFailed = true;
     const name = { clusterId, generation: Math.floor(env.clock.wallMs()) };
     await fromLocation(this.#options, putSiteObject(repository, name, "probe", Buffer.from("probe")));
-    if (hadFailed) await pause(env.scheduler, NOTICE_MS, signal);
+    if (hadFailed) await sleep(env.scheduler, NOTICE_MS, signal);
     this.#hasProbeFailed = false;
   }
 }

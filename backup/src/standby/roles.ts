@@ -1,7 +1,7 @@
 /** What a member of a group does in each role. Each step starts from the stored record, so any step can be repeated. */
-import { RheaError } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import { FenceMode } from "@rhea/proto";
-import { pause, within } from "../agent/cancellation.js";
+import { within } from "../agent/cancellation.js";
 import { publicSummary } from "../agent/task-failures.js";
 import { listHeads } from "../repository/chain.js";
 import { pointId } from "../repository/names.js";
@@ -290,7 +290,7 @@ export class Roles {
         failure = RheaError.from(thrown);
       }
       if (handover === undefined && !sites.some(hasNoticed) && env.clock.monotonicMs() < endMs) {
-        await pause(env.scheduler, HANDOVER_POLL_MS, signal);
+        await sleep(env.scheduler, HANDOVER_POLL_MS, signal);
         continue;
       }
       // A later step publishes it.

@@ -3,10 +3,10 @@
  * (docs/internals/standby.md). The role is in the cluster's data, so an agent without any option keeps it.
  */
 import type { RheaClient } from "@rhea/client";
-import { RheaError, type Clock } from "@rhea/common";
+import { RheaError, sleep, type Clock } from "@rhea/common";
 import { LAST_POINT_WAIT_MS } from "@rhea/proto";
 import type { AgentOptions } from "../agent/agent.js";
-import { cancellable, pause } from "../agent/cancellation.js";
+import { cancellable } from "../agent/cancellation.js";
 import type { BackupStatus } from "../agent/status.js";
 import { TaskFailures } from "../agent/task-failures.js";
 import type { Cut } from "../cut/cut.js";
@@ -106,7 +106,7 @@ export class SiteAgent {
       if (message !== undefined && message !== logged && reason !== "Failed")
         env.logger.log("info", (logged = message), fields);
       const pollMs = Math.min(intervalMs / 2, this.#local?.roles.isUrgent === true ? HANDOVER_POLL_MS : MAX_POLL_MS);
-      await pause(
+      await sleep(
         env.scheduler,
         this.#isInvolved || !this.#isLoaded ? pollMs : INTERVALS_PER_SEARCH * intervalMs,
         signal,
@@ -124,7 +124,7 @@ export class SiteAgent {
     const isChanging =
       role === "Demoting" || role === "Promoting" || (role === "Primary" && this.#local?.site.closure === "fence");
     await Promise.all([
-      isChanging && Promise.race([this.#lastStep, pause(env.scheduler, LAST_POINT_WAIT_MS, signal)]),
+      isChanging && Promise.race([this.#lastStep, sleep(env.scheduler, LAST_POINT_WAIT_MS, signal)]),
       this.#archiver.agent?.writeLastPoint(),
     ]);
   }

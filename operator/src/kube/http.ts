@@ -2,7 +2,7 @@
 // Default imports, because nock replaces `request` on these objects, which a namespace import would not see.
 import http from "node:http";
 import https from "node:https";
-import { RheaError, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import type { KubeConnection } from "./endpoint.js";
 
 /** Like a Go context: its signal aborts on cancellation or timeout, with the RheaError to throw as its reason. */
@@ -51,19 +51,9 @@ export function openScope(
 }
 
 /** Waits `delayMs` or rejects with the signal's reason. */
-export function delay(scheduler: Scheduler, delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
-      timer.cancel();
-      reject(reasonOf(signal));
-    };
-    const timer = scheduler.setTimer(delayMs, () => {
-      signal.removeEventListener("abort", onAbort);
-      resolve();
-    });
-    if (signal.aborted) onAbort();
-    else signal.addEventListener("abort", onAbort, { once: true });
-  });
+export async function delay(scheduler: Scheduler, delayMs: number, signal: AbortSignal): Promise<void> {
+  await sleep(scheduler, delayMs, signal);
+  if (signal.aborted) throw reasonOf(signal);
 }
 
 /** Waits for `work` or rejects with the signal's reason, whichever is first. */

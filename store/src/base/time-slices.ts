@@ -56,17 +56,17 @@ export function createYielder(clock: Clock, scheduler: Scheduler): () => Promise
 }
 
 /**
- * Like {@link createYielder}, for work that nobody waits for. After each slice it sleeps `sleepRatio` times as long as
+ * Like {@link createYielder}, for work that nobody waits for. After each slice it sleeps as long as
  * it ran, or longer if late timers show that the event loop is busy, up to {@link MAX_SLEEP_MS}.
  */
-export function createBackgroundYielder(clock: Clock, scheduler: Scheduler, sleepRatio = 1): () => Promise<void> {
+export function createBackgroundYielder(clock: Clock, scheduler: Scheduler): () => Promise<void> {
   let began = clock.monotonicMs();
   let delayMs = 0;
   return async () => {
     const now = clock.monotonicMs();
     const workedMs = now - began;
     if (workedMs < SLICE_MS) return;
-    const sleepMs = Math.min(MAX_SLEEP_MS, Math.max(sleepRatio * workedMs, SLEEP_PER_DELAY * delayMs));
+    const sleepMs = Math.min(MAX_SLEEP_MS, Math.max(workedMs, SLEEP_PER_DELAY * delayMs));
     await sleep(scheduler, sleepMs);
     began = clock.monotonicMs();
     // One quick event-loop iteration does not make a loop idle.

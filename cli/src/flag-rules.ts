@@ -3,7 +3,7 @@
  * and paths may start with `~`.
  */
 import type { Command, Option } from "commander";
-import { RheaError } from "@rhea/common";
+import { RheaError, refuseFlagsAsValues } from "@rhea/common";
 import { durationMs } from "./commands/duration.js";
 
 const RANGE = ["--prefix", "--start", "--end"];
@@ -56,12 +56,6 @@ function refuseEmpty(command: Command, name: string, value: unknown): void {
   throw invalid(`${name.startsWith("-") ? name : `the argument ${name}`} is empty: give it a value, or leave it out`);
 }
 
-/** After `--flag $UNSET`, the parser takes the next flag for the value, which would drop a `--dry-run`, for example. */
-function refuseFlagAsValue({ options }: Command, flag: string, value: string, args: readonly string[]): void {
-  if (options.some(({ long }) => long === value.replace(/=.*/s, "")) && !args.includes(`${flag}=${value}`))
-    throw invalid(`${flag} has no value before ${value}: give one, or write ${flag}=${value}`);
-}
-
 /** The other flags with this placeholder take a point in time. */
 export const takesDuration = (option: Option): boolean =>
   option.flags.endsWith("<time>") && !["at", "before", "since"].includes(option.name());
@@ -71,12 +65,14 @@ export const takesDuration = (option: Option): boolean =>
  * a flag with its negation. Call it before parsing `args`.
  */
 export function checkFlags(command: Command, args: readonly string[], warn: (message: string) => void): void {
+  // A key or a value may begin with two dashes.
+  const isFlag = (value: string) => command.options.some(({ long }) => long === value.replace(/=.*/s, ""));
+  refuseFlagsAsValues(command, args, "INVALID_ARGUMENT", isFlag);
   const given = new Map<string, { readonly option: Option; readonly value: string | undefined }>();
   for (const option of command.options) {
     const [flag, key] = [`--${option.name()}`, option.attributeName()];
     command.on(`option:${option.name()}`, (value: string | undefined) => {
       refuseEmpty(command, flag, value);
-      if (option.required) refuseFlagAsValue(command, flag, value ?? "", args);
       if (takesDuration(option) && /^[\d.]+$/.test(value ?? "")) durationMs(value ?? "", flag, { minMs: 0 });
       const earlier = given.get(key) ?? { option, value };
       if (earlier.option !== option) throw invalid(`--${earlier.option.name()} and ${flag} are mutually exclusive`);

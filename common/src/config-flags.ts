@@ -16,13 +16,30 @@ export function flagName(key: string): string {
 }
 
 /**
- * A later flag overrides an earlier one, as it does the file and the environment. A list's second flag is refused,
- * because it is meant to add. So is a flag as a value, which is what the parser takes after `--flag $UNSET`.
+ * Makes the command refuse a flag as the value of another. After `--flag $UNSET` the parser takes it for one, which
+ * would drop a `--dry-run`, for example. `--flag=--value` is accepted. Call it before parsing `args`.
  */
-function valueCheck(flag: string, { type }: ConfigKey): (value: string | null) => void {
+export function refuseFlagsAsValues(
+  command: Command,
+  args: readonly string[],
+  code: "INVALID_ARGUMENT" | "INVALID_CONFIG",
+  isFlag = (value: string): boolean => value.startsWith("--"),
+): void {
+  for (const option of command.options.filter(({ required }) => required))
+    command.on(`option:${option.name()}`, (value: string) => {
+      const flag = `--${option.name()}`;
+      if (isFlag(value) && !args.includes(`${flag}=${value}`))
+        throw new RheaError(code, `${flag} has no value before ${value}: give one, or write ${flag}=${value}`);
+    });
+}
+
+/**
+ * A later flag overrides an earlier one, as it does the file and the environment. A list's second flag is refused,
+ * because it is meant to add.
+ */
+function valueCheck(flag: string, { type }: ConfigKey): () => void {
   let isGiven = false;
-  return (value) => {
-    if (value?.startsWith("--")) throw new RheaError("INVALID_CONFIG", `${flag} has no value before ${value}`);
+  return () => {
     if (isGiven && (type === "strings" || type === "map"))
       throw new RheaError("INVALID_CONFIG", `${flag} is given more than once: give one list, with commas`);
     isGiven = true;
@@ -53,6 +70,8 @@ export const describeFlags = (program: string, keys: Keys): string => commandOf(
 /** The text of each flag by its dotted key, and of `--config` as `config`. Throws INVALID_CONFIG. */
 export function parseFlags(keys: Keys, argv: readonly string[]): Map<string, string> {
   if (argv.length === 0) return new Map();
-  const values = commandOf(keys).parse(argv, { from: "user" }).opts<Record<string, string | true>>();
+  const command = commandOf(keys);
+  refuseFlagsAsValues(command, argv, "INVALID_CONFIG");
+  const values = command.parse(argv, { from: "user" }).opts<Record<string, string | true>>();
   return new Map(Object.entries(values).map(([name, value]) => [name, String(value)]));
 }

@@ -71,7 +71,7 @@ export { fileAdvice, writeError } from "./write-error.js";
 export type { LogLevel, Logger } from "./logger.js";
 export { errorFromJson, errorToJson } from "./error-json.js";
 export { errorFromWire, errorToWire, type WireError } from "./error-wire.js";
-export { flagName } from "./config-flags.js";
+export { flagName, refuseFlagsAsValues } from "./config-flags.js";
 export { checkConfig, envName, loadConfig } from "./config.js";
 export type { ConfigKey, ConfigValue } from "./config-key.js";
 export type { ConfigOf, ConfigSchema, ConfigSources } from "./config.js";

@@ -1,12 +1,12 @@
 /** The entry point of `rhea-operator`, which reconciles Rhea's custom resources on Kubernetes. */
 import { hostname } from "node:os";
-import { RheaError, type LogLevel } from "@rhea/common";
+import type { LogLevel } from "@rhea/common";
 import { createLogger, nodeClock, nodeRng, nodeScheduler, runMain, type MainContext } from "@rhea/common/env-node";
-import { CommanderError } from "commander";
 import { connectKeyspaceStore } from "@rhea/resources/env-node";
 import { readAgentStatus } from "../env-node/agent-status.js";
 import { connectNativeStore, connectPd, connectPrefixes } from "../env-node/pd-connector.js";
 import { createKubeClient, loadKubeConfig } from "../kube/index.js";
+import { parseArguments } from "../parse-arguments.js";
 import { createPlatformMetrics, startOperator } from "../platforms/kubernetes/index.js";
 import { createRuntimeMetrics, startHealthServer } from "../runtime/index.js";
 import { MANAGER } from "../specs/index.js";
@@ -28,14 +28,7 @@ interface Options {
 
 runMain("rhea-operator", async (context) => {
   const command = operatorCommand(context.env);
-  try {
-    command.parse([...context.argv], { from: "user" });
-  } catch (error) {
-    if (!(error instanceof CommanderError)) throw error;
-    if (error.exitCode === 0) return; // --help
-    throw new RheaError("INVALID_ARGUMENT", `${error.message.replace(/^error: /, "")}: see rhea-operator --help`);
-  }
-  return run(command.opts<Options>(), context);
+  if (parseArguments(command, context.argv)) await run(command.opts<Options>(), context);
 });
 
 async function run(options: Options, { shutdown }: MainContext): Promise<void> {

@@ -1,7 +1,8 @@
 /** The command line of `rhea` and `npm start`. */
 import { RheaError } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
-import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { parseArguments } from "../parse-arguments.js";
 import { INSTALLED_COMMANDS, type CommandNames } from "../platforms/process/command-names.js";
 import type { Programs } from "../platforms/process/platform-options.js";
 import { PORT_BASE_RANGE, isPortBase } from "../platforms/process/port-base.js";
@@ -98,13 +99,7 @@ export function parseOptions(argv: readonly string[], installation: Partial<Inst
   for (const option of command.options.filter(({ required }) => required)) requireOneValue(command, option);
   const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
   const isEphemeral = argv.slice(0, end).includes("--ephemeral");
-  try {
-    command.parse(argv.slice(0, isEphemeral ? end : undefined), { from: "user" });
-  } catch (error) {
-    if (!(error instanceof CommanderError)) throw error;
-    if (error.exitCode === 0) return undefined;
-    throw new RheaError("INVALID_ARGUMENT", `${error.message.replace(/^error: /, "")}: see ${command.name()} --help`);
-  }
+  if (!parseArguments(command, argv.slice(0, isEphemeral ? end : undefined))) return undefined;
   const options = command.opts<Omit<Options, "files" | "command">>();
   const modes = [options.once, options.status, options.stop, options.reset].filter((flag) => flag === true);
   if (modes.length > 1) throw new RheaError("INVALID_ARGUMENT", "use only one of --once, --status, --stop, --reset");
@@ -131,12 +126,10 @@ function withCommand(options: Options, [program = "", ...args]: readonly string[
   return { ...options, command: [program, ...args] };
 }
 
-/** Refuses a second value, and a flag that the parser has taken for the value, as after `--data-dir $UNSET`. */
 function requireOneValue(command: Command, option: Option): void {
   const flag = `--${option.name()}`;
   let earlier: string | undefined;
   command.on(`option:${option.name()}`, (value: string) => {
-    if (value.startsWith("--")) throw new RheaError("INVALID_ARGUMENT", `${flag} has no value before ${value}`);
     if ((earlier ??= value) !== value) throw new RheaError("INVALID_ARGUMENT", `${flag} is given more than once`);
   });
 }

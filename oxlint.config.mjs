@@ -28,6 +28,17 @@ const MAINS = ["*/src/bin/**", "raft/src/testing/conformance/**"];
 /** Tests, and test suites that several tests run (`engine-suite.ts`). */
 const TESTS = ["**/*.test.ts", "**/*-suite.ts"];
 
+/** The files that may match the text of an outside program's errors. */
+const ADAPTERS = [
+  "backup/src/env-node/s3/{credentials,http}.ts", // the AWS SDK and OpenSSL
+  "cli/src/keyspaces/etcd-client.ts",
+  "etcd/src/status.ts",
+  "resources/src/env-node/keyspace-store.ts", // etcd
+  "operator/src/kube/kube-error.ts",
+  "rpc/src/grpc/grpc-net.ts",
+  "store/src/env-node/leveldb/{errors,damage}.ts", // also V8
+];
+
 const TIMERS = ["setTimeout", "setInterval", "setImmediate", "queueMicrotask"];
 const RANDOM = [
   "randomBytes",
@@ -244,6 +255,11 @@ export default defineConfig({
       files: ["*/src/**/*.{ts,tsx}"],
       excludeFiles: [...TESTS, "**/testing/**", "proto/src/legacy/**"],
       rules: { "rhea/no-old-level": ["error", MIN_LEVEL] },
+    },
+    {
+      files: ["*/src/**/*.{ts,tsx}"],
+      excludeFiles: [...TESTS, "**/testing/**", "sim/**", "testkit/**", ...ADAPTERS],
+      rules: { "rhea/no-message-matching": "error" },
     },
     { files: ["operator/src/kube/**/*.ts"], rules: imports({ home: "@kubernetes/client-node" }) },
     { files: ["common/src/env-node/**/*.ts"], rules: imports({ home: "winston" }) },

@@ -3572,6 +3572,10 @@ spec:
                 description: PdStatus is the observed state of the placement driver
                   (PD).
                 properties:
+                  hasLostData:
+                    description: True while PD runs without its records, until they
+                      are rebuilt from the stores.
+                    type: boolean
                   leader:
                     description: Name of the current leader, if any.
                     type: string
@@ -5545,4 +5549,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 7243d3052f185885c1dc51a13a2490b9906b583af9282572b388fa16e70a1868
+# checksum: 8f777bd3afe1e4d9b9911b7b6cade340d7bb8bb30a80c31e985c597f742e4734

@@ -65,6 +65,9 @@ describe("rules: lint @slow", function () {
   const always = /** @type {const} */ ([
     ["an old feature level", "export const f = (featureLevel: number) => featureLevel >= 9;", /no-old-level/],
     ["a constant for one", "export const TTL_LEVEL = 4;", /no-old-level/],
+    ["a search in a message", 'export const g = (e: Error) => e.message.includes("gone");', /no-message-matching/],
+    ["a pattern for one", "export const b = ({ message }: Error) => /gone/.test(message);", /no-message-matching/],
+    ["a comparison of one", 'export const c = (e: Error) => e.message === "gone";', /no-message-matching/],
     ["a property that is not awaited", "void fc.assert(property);", /await-property/],
     ["a floating promise", "Promise.resolve(1);", /no-floating-promises/],
     ["an unsafe use of any", 'export const n: number = JSON.parse("1");', /no-unsafe-assignment/],

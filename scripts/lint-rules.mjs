@@ -68,12 +68,39 @@ const awaitProperty = {
   }),
 };
 
+const TEXT_SEARCHES = ["includes", "startsWith", "endsWith", "indexOf", "match", "matchAll", "search", "split"];
+
+/** @type {Rule} Refuses a search in, or a comparison of, the text of an error: rewording it would change behaviour. */
+const noMessageMatching = {
+  create(context) {
+    const textOf = (/** @type {any} */ node) => (node === undefined ? "" : context.sourceCode.getText(node));
+    const isMessage = (/** @type {any} */ node) =>
+      /(^|\.)(message|details|cancelReason)$|^(messageOf\(.*|String\((error|cause|thrown))\)$/.test(textOf(node));
+    // A literal that is not empty, a constant, or a constant's message.
+    const isFixed = (/** @type {any} */ node) => /^("[^"]|`|[A-Z_]{2,}\b)/.test(textOf(node));
+    const message =
+      "Tell errors apart by their code or a typed detail. Only an adapter may match an outside program's text.";
+    return {
+      "CallExpression[callee.type='MemberExpression']"(/** @type {any} */ node) {
+        const { object, property } = node.callee;
+        const isSearch = TEXT_SEARCHES.includes(property.name) && isMessage(object);
+        if (isSearch || (["test", "exec"].includes(property.name) && isMessage(node.arguments[0])))
+          context.report({ node, message });
+      },
+      "BinaryExpression[operator=/^[=!]==$/]"(/** @type {any} */ node) {
+        if (isMessage(node.left) && isFixed(node.right)) context.report({ node, message });
+      },
+    };
+  },
+};
+
 export default {
   meta: { name: "rhea" },
   rules: {
     "await-property": awaitProperty,
     "comment-width": commentWidth,
     "no-instanceof-error": noInstanceofError,
+    "no-message-matching": noMessageMatching,
     "no-old-level": noOldLevel,
     "no-restricted-syntax": restrictedSyntax,
     "max-lines-per-function": functionLength,

@@ -18,6 +18,8 @@ export interface WireError {
   readonly issueAt: number;
   readonly rememberedMs: number;
   readonly certificateRefused: boolean;
+  readonly storeLoss: string;
+  readonly brokenRule: string;
 }
 
 /** Makes the message from code, message and the details that have a field; the cause is omitted. */
@@ -35,6 +37,8 @@ export function errorToWire(error: RheaError): WireError {
     issueAt: issueAt ?? 0,
     rememberedMs: rememberedMs ?? 0,
     certificateRefused: error.details.isCertificateRefused ?? false,
+    storeLoss: error.details.storeLoss ?? "",
+    brokenRule: error.details.brokenRule ?? "",
   };
 }
 
@@ -57,6 +61,8 @@ export function errorFromWire(error: WireError): RheaError {
     ...(error.maybeApplied ? { maybeApplied: true } : {}),
     ...(error.issueAt === 0 ? {} : { issueAt: error.issueAt, rememberedMs: error.rememberedMs }),
     ...(error.certificateRefused ? { isCertificateRefused: true } : {}),
+    ...(error.storeLoss === "" ? {} : { storeLoss: error.storeLoss }),
+    ...(error.brokenRule === "" ? {} : { brokenRule: error.brokenRule }),
   };
   if (!isErrorCode(error.code)) return new RheaError("INTERNAL", `${error.code}: ${error.message}`, { details });
   return new RheaError(error.code, error.message, { details });

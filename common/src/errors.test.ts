@@ -21,6 +21,8 @@ const details: ErrorDetails = {
   leader: { peerId: 4, storeId: 2, address: "s2:7410" },
   retryAfterMs: 50,
   maybeApplied: true,
+  storeLoss: "its disk is stale",
+  brokenRule: "rule a",
 };
 
 describe("error table", () => {

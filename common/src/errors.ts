@@ -259,7 +259,7 @@ export interface ErrorDetails {
   readonly currentRegions?: readonly RegionDetail[];
   /** Where the leader is believed to be, for NOT_LEADER. */
   readonly leader?: { readonly peerId: number; readonly storeId: number; readonly address?: string };
-  /** Milliseconds after which a repetition makes sense, for SERVER_BUSY. */
+  /** Milliseconds after which a repetition makes sense: for SERVER_BUSY, and a refusal that ends by itself. */
   readonly retryAfterMs?: number;
   /** Whether a write that ended with this error may have been applied. */
   readonly maybeApplied?: boolean;
@@ -282,6 +282,16 @@ export interface ErrorDetails {
   readonly offset?: number;
   /** For CORRUPTION: the replica that has stopped may hold acknowledged writes that no other has. */
   readonly isOnlyCopy?: boolean;
+  /** For CORRUPTION: the backup object does not exist. In a replicated bucket it may still arrive. */
+  readonly isMissing?: boolean;
+  /** The store must be replaced: this is the message without that advice. See {@link lostStore}. */
+  readonly storeLoss?: string;
+  /** For POLICY_VIOLATION: the key and the rule that refuses its value, without anything from the value. */
+  readonly brokenRule?: string;
+  /** For UNAVAILABLE: nothing listens at the address. */
+  readonly isConnectionRefused?: boolean;
+  /** For VERSION_UNSUPPORTED: the address does not serve the call at all. */
+  readonly isUnknownCall?: boolean;
   /** For NOT_FOUND: the location has no backups at all. */
   readonly hasNoBackups?: boolean;
   /** For NOT_FOUND: the time of the last earlier restore point that has the keyspace, in RFC 3339. */
@@ -337,15 +347,31 @@ export class RheaError extends Error {
   }
 }
 
-/** The message suffix for gRPC's UNIMPLEMENTED. */
-export const UNKNOWN_CALL = "the other side does not know this call";
+/**
+ * The error for a store whose disk is lost, stale or damaged. PD and the libraries, whose members are replaced by other
+ * steps, give their own advice after `details.storeLoss`.
+ */
+export function lostStore(
+  code: "CORRUPTION" | "DISK_LOST" | "STALE_IDENTITY",
+  storeLoss: string,
+  options: { advice?: string; details?: ErrorDetails; cause?: unknown } = {},
+): RheaError {
+  const { advice = "replace the store under a new name", details, cause } = options;
+  return new RheaError(code, `${storeLoss}; ${advice}`, { details: { ...details, storeLoss }, cause });
+}
+
+/** The error for gRPC's UNIMPLEMENTED. */
+export function unknownCall(what: string, cause?: unknown): RheaError {
+  const message = `${what}: the other side does not know this call`;
+  return new RheaError("VERSION_UNSUPPORTED", message, { details: { isUnknownCall: true }, cause });
+}
 
 /**
  * Whether an address does not serve the call at all: an older version, or a process of another kind that has taken the
  * address.
  */
-export function isUnknownCall({ code, message }: RheaError): boolean {
-  return code === "VERSION_UNSUPPORTED" && message.endsWith(UNKNOWN_CALL);
+export function isUnknownCall({ details }: RheaError): boolean {
+  return details.isUnknownCall === true;
 }
 
 /**

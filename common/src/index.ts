@@ -7,11 +7,12 @@ export {
   ERROR_CODES,
   InvariantError,
   RheaError,
-  UNKNOWN_CALL,
   invariant,
   isErrorCode,
   isWrongEndpoint,
   isUnknownCall,
+  lostStore,
+  unknownCall,
 } from "./errors.js";
 export type { ErrorCode, ErrorCodeRow, ErrorDetails, RegionDetail } from "./errors.js";
 export {
@@ -91,7 +92,6 @@ export { auditActorOf, auditAddressOf } from "./audit/event.js";
 export type { AuditActor, AuditCounts, AuditEvent, AuditLog, AuditResult, AuditTarget } from "./audit/event.js";
 export { CERTIFICATE_EXPIRY } from "./certificate-expiry.js";
 export type { CertificateExpiry } from "./certificate-expiry.js";
-export { withoutStoreAdvice } from "./store-advice.js";
 export { VERSION_RADIX, encodeVersion } from "./key-version.js";
 export { TRACE_BYTES, traceAt, traceparentAt, writeTrace } from "./traceparent.js";
 export { SLOW_CALL_MS, SlowCallLog, type SlowCallCounts } from "./slow-call-log.js";

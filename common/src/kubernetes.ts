@@ -25,8 +25,6 @@ export const COMPONENT_LABEL = "app.kubernetes.io/component";
 
 /** On a RheaCluster: another value asks for a restart of every pod, one by one (`kubectl rhea restart`). */
 export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
-/** `status.pd.message` once an empty PD has started. Plugins of every release wait for this text. */
-export const PD_LOST_DATA = "it has lost its data";
 
 /** Returns the name of the headless service that gives pods their names in DNS. For PD of a guest it is the host's. */
 export function serviceName(cluster: Named, component: "store" | "pd"): string {

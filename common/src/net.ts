@@ -30,7 +30,7 @@ export interface StreamListener<In> {
   onMessage(message: In): void;
   /**
    * Called exactly once, whichever side ended the stream; `error` is absent after a clean end. If nothing listens at
-   * the address, its message must contain ECONNREFUSED, by which raft learns that a process is gone.
+   * the address, it is a RheaError with `isConnectionRefused`, by which raft learns that a process is gone.
    */
   onClose(error: Error | undefined): void;
   /** Called when a stream whose `send` returned false has drained. */

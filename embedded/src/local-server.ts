@@ -9,7 +9,7 @@
  */
 import {
   RheaError,
-  UNKNOWN_CALL,
+  unknownCall,
   type RpcChannel,
   type RpcContext,
   type RpcMethod,
@@ -180,8 +180,6 @@ export class LocalServer implements RpcServer {
     return caller;
   }
 }
-
-const unknownCall = (path: string): RheaError => new RheaError("VERSION_UNSUPPORTED", `${path}: ${UNKNOWN_CALL}`);
 
 /** One server whose services are reached both from within the process and through a port. */
 export function alsoOnPort(local: RpcServer, port: RpcServer): RpcServer {

@@ -16,14 +16,9 @@ export const ADMISSION_PROBE_PATH = "/rhea.Probe/Admission";
 export interface Status {
   readonly code: number;
   readonly message: string;
+  /** Its name in `ERRORS`, if it is one of them. A copy of the status must keep it. */
+  readonly kind?: string | undefined;
 }
-
-/**
- * The call had no effect, and later calls on its connection would fail too. The port makes the client reconnect, as it
- * may have a new certificate. It is recognized by its text, also when another store sent it, so the text must not
- * change.
- */
-export const UNTRUSTED_CA: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
 
 const RESOURCE_EXHAUSTED = 8;
 const OVERLOADED: Status = { code: 14, message: "rhea: the keyspace has no room for this call now: try again" };

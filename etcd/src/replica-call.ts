@@ -27,10 +27,11 @@ export const SUCCESS: Status = { code: 0, message: "" };
  * had no effect, and lets the router resend even a write. `leaderStoreId` is 0 if unknown.
  */
 export function outcomeOf(status: Status, leaderStoreId = 0): Outcome {
-  const { code, message } = status;
+  const { code, message, kind = "" } = status;
   return {
     code,
     message,
+    kind,
     leaderStoreId,
     isMisdirected: status === ERRORS.misdirected,
     isAbsent: status === ERRORS.absent,

@@ -1,9 +1,9 @@
 /**
  * The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the
- * letter. Stores of other versions compare some of ours too.
+ * letter. Stores of 0.5.0 compare some of ours too.
  */
 import { NOT_PRIMARY } from "@rhea/proto";
-import { UNTRUSTED_CA, type Status } from "./call.js";
+import type { Status } from "./call.js";
 
 /** gRPC's codes. */
 export const CODE = {
@@ -27,19 +27,20 @@ export const CODE = {
 /** A call's error status. If a command throws it during apply, it is that command's result on every replica. */
 export class EtcdError extends Error implements Status {
   readonly code: number;
+  kind: string | undefined;
 
-  constructor(code: number, message: string) {
+  constructor(code: number, message: string, kind?: string) {
     super(message);
     this.code = code;
+    this.kind = kind;
   }
 }
 
 const etcd = (code: number, text: string): EtcdError => new EtcdError(code, `etcdserver: ${text}`);
 
 /**
- * These are also compared by identity, so within a store pass them on without copying or wrapping: a copy of
- * `misdirected` or `absent` loses its routing hint (replica-call.ts). Routing and the audit log tell forwarded errors
- * apart by text, so each text must be unique.
+ * Tell these apart with {@link isOneOf}. Within a store, pass `misdirected` and `absent` on without copying or
+ * wrapping: a copy loses its routing hint (replica-call.ts).
  */
 export const ERRORS = {
   emptyKey: etcd(CODE.invalidArgument, "key is not provided"),
@@ -112,7 +113,11 @@ export const ERRORS = {
     CODE.unavailable,
     "rhea: access to the keyspace has changed; a write may have been done",
   ),
-  foreignCertificate: new EtcdError(UNTRUSTED_CA.code, UNTRUSTED_CA.message),
+  /**
+   * The call had no effect, and later calls on its connection would fail too. The port makes the client reconnect, as
+   * it may have a new certificate.
+   */
+  foreignCertificate: new EtcdError(CODE.unavailable, "rhea: the keyspace no longer trusts this certificate's CA"),
   /**
    * The call had no effect, and the store with the connection tries another replica. A client sees it only if a watch
    * that has begun cannot fail over.
@@ -129,6 +134,38 @@ export const ERRORS = {
   following: new EtcdError(CODE.unavailable, "rhea: this keyspace follows an etcd, and serves after its cutover"),
   loading: new EtcdError(CODE.failedPrecondition, "rhea: this keyspace is still being imported"),
 } as const;
+for (const [kind, error] of Object.entries(ERRORS)) error.kind = kind;
+
+/** Whether the status is one of these `ERRORS`, or a copy, as from another store. */
+export function isOneOf({ kind }: Status, ...errors: EtcdError[]): boolean {
+  return kind !== undefined && errors.some((error) => error.kind === kind);
+}
+
+/** Whether etcd defines the status's text, which then is the code that its clients compare. */
+export const hasEtcdText = ({ message }: Status): boolean => message.startsWith("etcdserver:");
+
+/**
+ * The kind of a status that another store sent without one, as 0.5.0 always does. An unknown UNAVAILABLE counts as the
+ * loss of that replica, which promises nothing about the call's effect.
+ */
+export function presumedKind(status: Status & { readonly isAbsent: boolean }): string {
+  if (status.isAbsent) return ERRORS.absent.kind ?? "";
+  const known = hasEtcdText(status)
+    ? Object.values(ERRORS).find(({ message }) => message === status.message)
+    : undefined;
+  return (known ?? (status.code === CODE.unavailable ? ERRORS.replicaGone : undefined))?.kind ?? "";
+}
+
+/** The refusal behind a watcher's `cancel_reason`, if it is one. etcd's protocol has only the text. */
+export function refusalOfWatcher(cancelReason: string): Status | undefined {
+  const known = [ERRORS.permissionDenied, ERRORS.invalidToken, ERRORS.userEmpty].find(({ message }) =>
+    cancelReason.endsWith(message),
+  );
+  return (
+    known ??
+    (cancelReason.includes("code = PermissionDenied") ? { code: CODE.permissionDenied, message: "" } : undefined)
+  );
+}
 
 /** Decodes a request. Throws etcd's error for a malformed one. */
 export function decode<T>(codec: { decode(bytes: Uint8Array): T }, bytes: Uint8Array): T {

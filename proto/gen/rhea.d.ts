@@ -252,6 +252,8 @@ export interface Error {
   issueAt: number;
   rememberedMs: number;
   certificateRefused: boolean;
+  storeLoss: string;
+  brokenRule: string;
 }
 export interface ErrorInit {
   readonly code?: string | undefined;
@@ -265,6 +267,8 @@ export interface ErrorInit {
   readonly issueAt?: number | undefined;
   readonly rememberedMs?: number | undefined;
   readonly certificateRefused?: boolean | undefined;
+  readonly storeLoss?: string | undefined;
+  readonly brokenRule?: string | undefined;
 }
 export declare const Error: MessageCodec<Error, ErrorInit>;
 export interface KeyspaceSettings {
@@ -581,6 +585,7 @@ export interface RelayEnd {
   isMisdirected: boolean;
   leaderStoreId: number;
   isAbsent: boolean;
+  kind: string;
 }
 export interface RelayEndInit {
   readonly code?: number | undefined;
@@ -588,6 +593,7 @@ export interface RelayEndInit {
   readonly isMisdirected?: boolean | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly isAbsent?: boolean | undefined;
+  readonly kind?: string | undefined;
 }
 export declare const RelayEnd: MessageCodec<RelayEnd, RelayEndInit>;
 export interface KeyspaceRecord {

@@ -473,6 +473,8 @@ function readError(r) {
   let $issueAt = 0;
   let $rememberedMs = 0;
   let $certificateRefused = false;
+  let $storeLoss = "";
+  let $brokenRule = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -487,12 +489,14 @@ function readError(r) {
       case 72: $issueAt = r.uint64(); break;
       case 80: $rememberedMs = r.uint64(); break;
       case 88: $certificateRefused = r.bool(); break;
+      case 98: $storeLoss = r.stringVerify(); break;
+      case 106: $brokenRule = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt, rememberedMs: $rememberedMs, certificateRefused: $certificateRefused };
+  return { code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt, rememberedMs: $rememberedMs, certificateRefused: $certificateRefused, storeLoss: $storeLoss, brokenRule: $brokenRule };
 }
-function writeError({ code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt, rememberedMs: $rememberedMs, certificateRefused: $certificateRefused }, w = new Writer()) {
+function writeError({ code: $code, message: $message, regionId: $regionId, currentRegions: $currentRegions, leader: $leader, leaderAddress: $leaderAddress, retryAfterMs: $retryAfterMs, maybeApplied: $maybeApplied, issueAt: $issueAt, rememberedMs: $rememberedMs, certificateRefused: $certificateRefused, storeLoss: $storeLoss, brokenRule: $brokenRule }, w = new Writer()) {
   if ($code != null && $code !== "") w.uint32(10).string($code);
   if ($message != null && $message !== "") w.uint32(18).string($message);
   if ($regionId != null && $regionId !== 0) w.uint32(24).uint64($regionId);
@@ -504,6 +508,8 @@ function writeError({ code: $code, message: $message, regionId: $regionId, curre
   if ($issueAt != null && $issueAt !== 0) w.uint32(72).uint64($issueAt);
   if ($rememberedMs != null && $rememberedMs !== 0) w.uint32(80).uint64($rememberedMs);
   if ($certificateRefused != null && $certificateRefused !== false) w.uint32(88).bool($certificateRefused);
+  if ($storeLoss != null && $storeLoss !== "") w.uint32(98).string($storeLoss);
+  if ($brokenRule != null && $brokenRule !== "") w.uint32(106).string($brokenRule);
   return w;
 }
 export const Error = { encode: writeError, decode: (bytes) => readError(readerOf(bytes)) };
@@ -1059,6 +1065,7 @@ function readRelayEnd(r) {
   let $isMisdirected = false;
   let $leaderStoreId = 0;
   let $isAbsent = false;
+  let $kind = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1067,17 +1074,19 @@ function readRelayEnd(r) {
       case 24: $isMisdirected = r.bool(); break;
       case 32: $leaderStoreId = r.uint64(); break;
       case 40: $isAbsent = r.bool(); break;
+      case 50: $kind = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { code: $code, message: $message, isMisdirected: $isMisdirected, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent };
+  return { code: $code, message: $message, isMisdirected: $isMisdirected, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, kind: $kind };
 }
-function writeRelayEnd({ code: $code, message: $message, isMisdirected: $isMisdirected, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent }, w = new Writer()) {
+function writeRelayEnd({ code: $code, message: $message, isMisdirected: $isMisdirected, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, kind: $kind }, w = new Writer()) {
   if ($code != null && $code !== 0) w.uint32(8).uint32($code);
   if ($message != null && $message !== "") w.uint32(18).string($message);
   if ($isMisdirected != null && $isMisdirected !== false) w.uint32(24).bool($isMisdirected);
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(32).uint64($leaderStoreId);
   if ($isAbsent != null && $isAbsent !== false) w.uint32(40).bool($isAbsent);
+  if ($kind != null && $kind !== "") w.uint32(50).string($kind);
   return w;
 }
 export const RelayEnd = { encode: writeRelayEnd, decode: (bytes) => readRelayEnd(readerOf(bytes)) };

@@ -129,6 +129,5 @@ export { OPENING_PHASES, PROTOCOL_VERSION } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";
-export { isTransientRefusal } from "./transient-refusals.js";
 export { isLowOnSpace } from "./disk-space.js";
 export { handlerNameProblem, invocationProblem } from "./handler-call.js";

@@ -6,7 +6,7 @@
  */
 import {
   RheaError,
-  UNKNOWN_CALL,
+  unknownCall,
   type Net,
   type RpcChannel,
   type RpcContext,
@@ -20,7 +20,6 @@ import type { SimRandom } from "./random.js";
 import { Connection, hostOf, NetworkState } from "./sim-stream.js";
 
 const CONNECT_TIMEOUT_MS = 1_000;
-/** Raft's transport recognizes a refused connection by ECONNREFUSED in the message (`peer-link.ts`). */
 const REFUSED = "ECONNREFUSED, connection refused";
 
 export type SimNet = Pick<Network, "faults" | "tap" | "intercept" | "delivered" | "stragglers" | "digest" | Controls>;
@@ -178,8 +177,7 @@ class Channel implements RpcChannel {
         const server = network.servers.get(this.address);
         const handler = server?.calls.get(method.path);
         if (server?.isOpen !== true || handler === undefined) {
-          const unknown = new RheaError("VERSION_UNSUPPORTED", `${what}: ${UNKNOWN_CALL}`);
-          const refusal = server?.isOpen === true ? unknown : this.#unavailable(REFUSED);
+          const refusal = server?.isOpen === true ? unknownCall(what) : this.#unavailable(REFUSED);
           network.afterLatency(() => fail(refusal));
           return;
         }
@@ -230,6 +228,7 @@ class Channel implements RpcChannel {
   }
 
   #unavailable(why: string): RheaError {
-    return new RheaError("UNAVAILABLE", `${this.address}: ${why}`);
+    const details = why === REFUSED ? { isConnectionRefused: true } : {};
+    return new RheaError("UNAVAILABLE", `${this.address}: ${why}`, { details });
   }
 }

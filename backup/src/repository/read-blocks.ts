@@ -8,15 +8,17 @@ import type { BlockRef, ObjectRef, PointRange, Repository, RestorePoint } from "
 
 const READ_AHEAD_BYTES = 16 << 20;
 
-const MISSING = "is missing: put it back, or choose another point (rheactl backup list)";
-
 export function missing(name: string): RheaError {
-  return corruptObject(name, MISSING);
+  const { message, details } = corruptObject(
+    name,
+    "is missing: put it back, or choose another point (rheactl backup list)",
+  );
+  return new RheaError("CORRUPTION", message, { details: { ...details, isMissing: true } });
 }
 
 /** In a replicated bucket, such an object may still arrive. */
 export function isMissing(thrown: unknown): boolean {
-  return RheaError.from(thrown).message.endsWith(MISSING);
+  return RheaError.from(thrown).details.isMissing === true;
 }
 
 /** Whether a read failed because the object is damaged or missing, or has another encryption key or a newer format. */

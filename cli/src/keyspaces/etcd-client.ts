@@ -57,6 +57,7 @@ const CODES: Partial<Record<status, ErrorCode>> = {
   [status.DATA_LOSS]: "CORRUPTION",
   [status.DEADLINE_EXCEEDED]: "DEADLINE_EXCEEDED",
   [status.RESOURCE_EXHAUSTED]: "BATCH_TOO_LARGE",
+  [status.NOT_FOUND]: "NOT_FOUND",
   [status.OUT_OF_RANGE]: "COMPACTED",
   [status.PERMISSION_DENIED]: "PERMISSION_DENIED",
   [status.UNAUTHENTICATED]: "PERMISSION_DENIED",

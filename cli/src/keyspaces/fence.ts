@@ -66,8 +66,8 @@ async function refusesWrites(etcd: EtcdClient): Promise<boolean> {
     await etcd.call("Lease/LeaseRevoke", LeaseRequest.encode({ id: 0n }), HeaderResponse);
     return false;
   } catch (thrown) {
-    const { code, message } = RheaError.from(thrown);
-    if (code !== "CORRUPTION" && !message.includes("lease not found")) throw thrown;
+    const { code } = RheaError.from(thrown);
+    if (code !== "CORRUPTION" && code !== "NOT_FOUND") throw thrown;
     return code === "CORRUPTION";
   }
 }

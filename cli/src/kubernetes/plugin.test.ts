@@ -195,7 +195,7 @@ describe("kubectl rhea", () => {
           },
           delete: async (_resource, { name }) => {
             deleted.push(name);
-            setPdStatus({ ready: false, message: "it has lost its data: see Blocked" });
+            setPdStatus({ ready: false, hasLostData: true });
             return "gone";
           },
           podLog: async ({ name }, options) => {

@@ -1,6 +1,6 @@
 /** Replaces a PD that has lost its quorum with an empty one, whose records a recovery then rebuilds from the stores. */
 import { ERROR_CODES, RheaError } from "@rhea/common";
-import { CLUSTER_LABEL, COMPONENT_LABEL, PD_LOST_DATA } from "@rhea/common/kubernetes";
+import { CLUSTER_LABEL, COMPONENT_LABEL } from "@rhea/common/kubernetes";
 import type { RheaCluster } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
 import { requireConfirmation } from "../commands/context.js";
@@ -19,7 +19,7 @@ export interface ResetPdOptions {
 }
 
 const refusal = (why: string) => new RheaError("OPERATION_REFUSED", `cannot recover: ${why}`);
-const hasEmptyPd = ({ status }: FoundCluster) => status.pd?.message?.includes(PD_LOST_DATA) === true;
+const hasEmptyPd = ({ status }: FoundCluster) => status.pd?.hasLostData === true;
 const isReady = ({ status }: Pod) =>
   status?.conditions?.some((each) => each.type === "Ready" && each.status === "True") === true;
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RheaError, UNKNOWN_CALL, type RpcServer } from "@rhea/common";
+import { RheaError, unknownCall, type RpcServer } from "@rhea/common";
 import { KvMethods, PdMethods, type StoreRequest } from "@rhea/proto";
 import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
 import { createAdmin } from "../client.js";
@@ -45,7 +45,7 @@ describe("administration", () => {
   it("advises an upgrade of a store that does not know a call", async () => {
     const { time, net, admin } = await makeMembers();
     const store = await listen(net, "old:1");
-    store.unary(KvMethods.Reclaim, () => Promise.reject(new RheaError("VERSION_UNSUPPORTED", UNKNOWN_CALL)));
+    store.unary(KvMethods.Reclaim, () => Promise.reject(unknownCall("Reclaim")));
     await assert.rejects(time.finish(admin.reclaim("old:1")), /upgrade the server at old:1/);
   });
 

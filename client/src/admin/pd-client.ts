@@ -119,7 +119,10 @@ export class PdClient {
       return await this.#channel(address).unary(method, request, { timeoutMs, ...(signal && { signal }) });
     } catch (cause) {
       if (!(cause instanceof RheaError && isUnknownCall(cause))) throw cause;
-      throw new RheaError(cause.code, `upgrade the server at ${address}: ${cause.message}`, { cause });
+      throw new RheaError(cause.code, `upgrade the server at ${address}: ${cause.message}`, {
+        cause,
+        details: cause.details,
+      });
     }
   }
 

@@ -67,6 +67,7 @@ function writerOf(target: Target): (level: LogLevel, message: string, fields: Fi
   return (level, message, fields) => {
     if (Object.keys(fields).length === 0) return target[level]?.(message);
     // Before a second argument, console and winston would take the message for a format string.
+    // oxlint-disable-next-line rhea/no-message-matching -- a logger may take it for a format string
     if (message.includes("%")) return target[level]?.(`${message} ${JSON.stringify(fields)}`);
     return target[level]?.(message, fields);
   };

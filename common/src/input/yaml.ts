@@ -84,6 +84,7 @@ export function parseYaml(
 function issueAt(text: string, offset: number, message: string): FileIssue {
   const position = positionAt(text, offset);
   const line = text.split("\n")[position.line - 1] ?? "";
+  // oxlint-disable-next-line rhea/no-message-matching -- it only avoids naming the character twice
   const isCause = INVISIBLE.test(line) && !message.includes(nameInvisible(line));
   return { ...position, message: isCause ? `${message}; the line has ${nameInvisible(line)}` : message };
 }

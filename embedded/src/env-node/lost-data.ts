@@ -3,14 +3,14 @@
  * embedded node would then join as an additional store.
  */
 import { dirname, join } from "node:path";
-import { RheaError, withoutStoreAdvice, type Disk } from "@rhea/common";
+import { RheaError, type Disk } from "@rhea/common";
 import { identityIn } from "@rhea/store";
 import type { NodePlan } from "../plan.js";
 import type { Folders } from "./folders.js";
 
 /** Replaces the store's advice in an error, and returns any other error as it is. `storeId`: 0 if unknown. */
 export function withNodeAdvice(error: RheaError, plan: NodePlan, folders: Folders, storeId: number): RheaError {
-  const cause = withoutStoreAdvice(error.message);
+  const cause = error.details.storeLoss;
   if (cause === undefined) return error;
   const own = [...new Set([folders.dataDir, dirname(folders.logDir)])].join(" and ");
   const id = storeId === 0 ? "ID, as rheactl stores lists it" : storeId;

@@ -7,7 +7,7 @@ import { KEEP_ALIVE_PATH, WATCH_PATH, type Call, type CallListener, type Session
 import { checkFieldCount } from "../field-limit.js";
 import { SUCCESS } from "../replica-call.js";
 import { nameInToken } from "../state/tokens.js";
-import { CODE, ERRORS } from "../status.js";
+import { CODE, ERRORS, isOneOf } from "../status.js";
 import { observeUnary, observeWatch, type Observer, type Report } from "./observers.js";
 import { resultOf } from "./results.js";
 import { RULES, type Description, type Exchange, type Rule } from "./rules.js";
@@ -41,7 +41,7 @@ function reporterOf({ path, token }: Call, rule: Rule, session: Session, log: Au
     if (login !== undefined) record(isOk);
     else if (isOk && checksToken !== undefined) void checksToken.then(record, () => record(false));
     // Permissions are checked after the token. Any other error may have come before it.
-    else record(status.message === ERRORS.permissionDenied.message);
+    else record(isOneOf(status, ERRORS.permissionDenied));
   };
   return (status, request, response) => {
     const result = resultOf(path, status);

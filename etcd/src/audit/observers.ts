@@ -1,8 +1,8 @@
 /** Pairs a call's requests with their outcomes. */
+import { refusalOfWatcher } from "../status.js";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
 import { WATCH_PATH, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
-import { refusalOfWatcher } from "./results.js";
 import { ShortFields } from "./short-fields.js";
 import { SUCCESS } from "../replica-call.js";
 

@@ -1,24 +1,23 @@
-/** Maps etcd's statuses to audit outcomes. Errors are compared by text, because a forwarded call keeps only that. */
+/** Maps etcd's statuses to audit outcomes. */
 import type { AuditResult } from "@rhea/common";
 import type { Status } from "../call.js";
-import { CODE, ERRORS } from "../status.js";
+import { CODE, ERRORS, isOneOf } from "../status.js";
 
-const textsOf = (...errors: Status[]): ReadonlySet<string> => new Set(errors.map(({ message }) => message));
-
-const CONSTANT_TEXTS = textsOf(...Object.values(ERRORS));
+/** Only these may be logged, because other texts can name keys. */
+const CONSTANT_TEXTS = new Set(Object.values(ERRORS).map(({ message }) => message));
 /**
  * Errors that count as denials whatever their gRPC code. The Lock service, for example, reports the first as UNKNOWN.
  */
-const DENIALS = textsOf(
+const DENIALS = [
   ERRORS.permissionDenied,
   ERRORS.authFailed,
   ERRORS.noPassword,
   ERRORS.userEmpty,
   ERRORS.foreignCertificate,
-);
+];
 /** A call that ends with one of these codes may have taken effect, unless its error is in `WITHOUT_EFFECT`. */
 const INTERRUPTED: readonly number[] = [CODE.cancelled, CODE.deadlineExceeded, CODE.internal, CODE.unavailable];
-const WITHOUT_EFFECT = textsOf(ERRORS.malformed, ERRORS.restoring, ERRORS.fenced, ERRORS.replacing, ERRORS.following);
+const WITHOUT_EFFECT = [ERRORS.malformed, ERRORS.restoring, ERRORS.fenced, ERRORS.replacing, ERRORS.following];
 /** Matches the calls that take no user name. For them, "user not found" refers to the caller. */
 const NAMES_NO_USER = /^(?!.*\/User(?!List|Add))/;
 const CODE_NAMES = new Map<number, string>(
@@ -29,7 +28,7 @@ const CODE_NAMES = new Map<number, string>(
 export function resultOf(path: string, status: Status): AuditResult | undefined {
   const { code, message } = status;
   if (code === CODE.ok) return { outcome: "ok" };
-  if (message === ERRORS.tooManyRequests.message) return undefined;
+  if (isOneOf(status, ERRORS.tooManyRequests)) return undefined;
   return {
     outcome: outcomeOf(path, status),
     code: CODE_NAMES.get(code),
@@ -37,20 +36,10 @@ export function resultOf(path: string, status: Status): AuditResult | undefined 
   };
 }
 
-function outcomeOf(path: string, { code, message }: Status): AuditResult["outcome"] {
-  if (code === CODE.permissionDenied || code === CODE.unauthenticated || DENIALS.has(message)) return "denied";
-  if (message === ERRORS.userNotFound.message && NAMES_NO_USER.test(path)) return "denied";
-  if (message === ERRORS.responseTooLarge.message) return "unknown";
-  return INTERRUPTED.includes(code) && !WITHOUT_EFFECT.has(message) ? "unknown" : "failed";
-}
-
-/** The refusal behind a watcher's `cancel_reason`, if it is one. */
-export function refusalOfWatcher(cancelReason: string): Status | undefined {
-  const known = [ERRORS.permissionDenied, ERRORS.invalidToken, ERRORS.userEmpty].find(({ message }) =>
-    cancelReason.endsWith(message),
-  );
-  return (
-    known ??
-    (cancelReason.includes("code = PermissionDenied") ? { code: CODE.permissionDenied, message: "" } : undefined)
-  );
+function outcomeOf(path: string, status: Status): AuditResult["outcome"] {
+  const { code } = status;
+  if (code === CODE.permissionDenied || code === CODE.unauthenticated || isOneOf(status, ...DENIALS)) return "denied";
+  if (isOneOf(status, ERRORS.userNotFound) && NAMES_NO_USER.test(path)) return "denied";
+  if (isOneOf(status, ERRORS.responseTooLarge)) return "unknown";
+  return INTERRUPTED.includes(code) && !isOneOf(status, ...WITHOUT_EFFECT) ? "unknown" : "failed";
 }

@@ -40,10 +40,10 @@ const NESTED_TYPES: Readonly<Record<string, MessageName>> = { requestTxn: "TxnRe
 /** Fields from this number on are used only between stores. */
 const FIRST_INTERNAL_FIELD = 1_000;
 
-function jsonName(message: MessageName, field: string): string {
+function jsonName(type: MessageName, field: string): string {
   // etcd declares this message's fields in camelCase.
-  if (message === "StatusResponse") return field;
-  return SPELLINGS[`${message}.${field}`] ?? SPELLINGS[field] ?? field.replace(/[A-Z]/g, "_$&").toLowerCase();
+  if (type === "StatusResponse") return field;
+  return SPELLINGS[`${type}.${field}`] ?? SPELLINGS[field] ?? field.replace(/[A-Z]/g, "_$&").toLowerCase();
 }
 
 /** `renamed` is for a message that stands for several of etcd's, which name a field differently or (null) lack it. */

@@ -1,6 +1,7 @@
+import { ERRORS } from "../status.js";
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { UNTRUSTED_CA } from "../call.js";
+import { outcomeOf } from "../replica-call.js";
 import { HeaderDecoder } from "./hpack.js";
 import { KeyspaceUsage, MemoryAccount } from "./memory-account.js";
 import { Peer, frame, headers, standaloneUsage, message, uint32 } from "./testing/peer.js";
@@ -47,7 +48,7 @@ describe("an HTTP/2 connection", () => {
   it("has a client whose CA is no longer trusted send its call on a new connection", () => {
     const peer = new Peer();
     peer.send(headers(1));
-    peer.calls[0]!.call.end({ ...UNTRUSTED_CA });
+    peer.calls[0]!.call.end(outcomeOf(ERRORS.foreignCertificate));
     peer.send();
     assert.deepEqual(
       peer.frames.map(({ type }) => type),

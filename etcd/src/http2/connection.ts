@@ -47,7 +47,12 @@ type State =
   | "destroyed";
 
 const PING = { alive: Buffer.from("alive?  "), draining: Buffer.from("goodbye?") } as const;
-const TOO_MANY: Status = { code: ERRORS.tooManyRequests.code, message: ERRORS.tooManyRequests.message };
+/** A plain copy, because a spread leaves out the message of an Error. */
+const TOO_MANY: Status = {
+  code: ERRORS.tooManyRequests.code,
+  message: ERRORS.tooManyRequests.message,
+  kind: ERRORS.tooManyRequests.kind,
+};
 const STALLED_SECONDS = (PER_CONNECTION.stalledTicks * TICK_MS) / 1_000;
 
 const memoryOf = ({ path, token }: Stream): number => PER_CALL.overheadBytes + path.length + token.length;

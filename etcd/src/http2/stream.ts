@@ -1,9 +1,9 @@
 /** One stream of a Connection, presented to its handler as a gRPC call or a plain HTTP exchange. */
-import { UNTRUSTED_CA, type CallListener, type Session, type Pages, type Status } from "../call.js";
+import type { CallListener, Session, Pages, Status } from "../call.js";
 import type { HttpExchange } from "../gateway/http-exchange.js";
 import { serveHttp } from "../gateway/serve-http.js";
 import { SUCCESS } from "../replica-call.js";
-import { CODE } from "../status.js";
+import { CODE, ERRORS, isOneOf } from "../status.js";
 import type { FrameReader } from "./frame-reader.js";
 import { RequestReader, type RequestReaderHost } from "./request-reader.js";
 import { PER_CALL } from "./limits.js";
@@ -184,7 +184,7 @@ export class Stream implements HttpExchange {
 
   #sendStatus(): void {
     const { frames } = this.#host.sender;
-    const isUntrustedCa = this.#status.message === UNTRUSTED_CA.message;
+    const isUntrustedCa = isOneOf(this.#status, ERRORS.foreignCertificate);
     if (isUntrustedCa) this.#host.refuseNewStreams();
     // gRPC sends a refused call again by itself, also a write.
     if (isUntrustedCa && !this.sendQueue.hasHead) frames.reset(this.id, ERROR_CODE.refusedStream);

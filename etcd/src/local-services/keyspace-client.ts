@@ -1,9 +1,9 @@
 import { deferred, MessageAssembler, sleep, retry, type Environment } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import * as pb from "@rhea/proto/etcd";
-import { UNTRUSTED_CA, WATCH_PATH, type Call, type Session } from "../call.js";
+import { WATCH_PATH, type Call, type Session } from "../call.js";
 import { SUCCESS } from "../replica-call.js";
-import { CODE, ERRORS, EtcdError } from "../status.js";
+import { CODE, ERRORS, EtcdError, isOneOf } from "../status.js";
 
 const RETRY_DELAY_MS = 250;
 
@@ -73,9 +73,9 @@ export class KeyspaceClient {
 
   #isTransient(error: unknown): boolean {
     if (!(error instanceof EtcdError) || this.#dependencies.isClosed()) return false;
-    const { code, message } = error;
-    if (message === ERRORS.noLeader.message) return !this.#credentials.requiresLeader;
-    return code === CODE.unavailable ? message !== UNTRUSTED_CA.message : message === ERRORS.tooManyRequests.message;
+    if (isOneOf(error, ERRORS.noLeader)) return !this.#credentials.requiresLeader;
+    if (error.code === CODE.unavailable) return !isOneOf(error, ERRORS.foreignCertificate);
+    return isOneOf(error, ERRORS.tooManyRequests);
   }
 
   #backOff(): Promise<void> {
@@ -110,9 +110,9 @@ export class KeyspaceClient {
         }
         return true;
       },
-      end: ({ code, message } = SUCCESS) => {
+      end: ({ code, message, kind } = SUCCESS) => {
         state.isOver = true;
-        if (code !== CODE.ok) state.error = new EtcdError(code, message);
+        if (code !== CODE.ok) state.error = new EtcdError(code, message, kind);
         settled.resolve();
       },
     });

@@ -5,7 +5,7 @@ import type { MessageCodec } from "@rhea/proto/etcd";
 import { CALL_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
 import { SUCCESS } from "../replica-call.js";
-import { CODE, ERRORS, EtcdError } from "../status.js";
+import { CODE, ERRORS, EtcdError, hasEtcdText } from "../status.js";
 import { KeyspaceClient, type ClientDependencies } from "./keyspace-client.js";
 
 /** Node fires a timer with a longer delay at once. */
@@ -104,7 +104,7 @@ export class ServiceCall implements CallListener {
   /** Aborts the handler. The client gets the status once the handler has cleaned up. */
   end(status: Status): void {
     if (this.#abort.signal.aborted) return;
-    this.#abort.abort(new EtcdError(status.code, status.message));
+    this.#abort.abort(new EtcdError(status.code, status.message, status.kind));
     this.#aborted.resolve();
     this.#drained?.resolve();
     if (!this.#hasStarted) this.#finish(status);
@@ -128,7 +128,7 @@ export class ServiceCall implements CallListener {
 /** In these services etcd reports its KV errors as UNKNOWN. Those that a client should retry keep their code here. */
 function statusOf(error: unknown): Status {
   if (!(error instanceof EtcdError)) return { code: CODE.internal, message: String(error) };
-  const { code, message } = error;
+  const { code, message, kind } = error;
   const isRetryable = code === CODE.unavailable || code === CODE.resourceExhausted || code === CODE.unauthenticated;
-  return message.startsWith("etcdserver:") && !isRetryable ? { code: CODE.unknown, message } : error;
+  return hasEtcdText(error) && !isRetryable ? { code: CODE.unknown, message, kind } : error;
 }

@@ -11,16 +11,12 @@ import { checkFieldCount } from "../field-limit.js";
 import type { Route } from "../routing/internal-calls.js";
 import { SUCCESS } from "../replica-call.js";
 import type { Host } from "../host.js";
-import { ERRORS, EtcdError, decode } from "../status.js";
+import { ERRORS, EtcdError, decode, isOneOf } from "../status.js";
 import { WatcherRegistry } from "./watcher-registry.js";
 import { Responses } from "./responses.js";
 
 /** Errors that concern the replica or the link rather than the call, and so trigger a failover. */
-const REPLICA_ERRORS = new Set(
-  [ERRORS.replicaGone, ERRORS.misdirected, ERRORS.connectionLost, ERRORS.stopped, ERRORS.timeout].map(
-    ({ message }) => message,
-  ),
-);
+const REPLICA_ERRORS = [ERRORS.replicaGone, ERRORS.misdirected, ERRORS.connectionLost, ERRORS.stopped, ERRORS.timeout];
 /** Backoff after an attempt that no replica accepted. */
 const PAUSE_MS = 500;
 
@@ -100,7 +96,7 @@ export class WatchCall implements CallListener {
 
   end(status: Status): void {
     if (this.#state === "over") return;
-    if (REPLICA_ERRORS.has(status.message) || status === ERRORS.streamTokenExpired) this.#sendFinalProgress();
+    if (isOneOf(status, ...REPLICA_ERRORS) || status === ERRORS.streamTokenExpired) this.#sendFinalProgress();
     this.onCancel();
     this.#call.end(resumable(this.#call.path, status));
   }
@@ -175,11 +171,11 @@ export class WatchCall implements CallListener {
 
   #onUpstreamEnd({ hasResponse }: Upstream, status: Status): void {
     const { host, acceptsWatches, hasLeader } = this.#deps;
-    const isLeaderless = hasResponse && status.message === ERRORS.noLeader.message;
+    const isLeaderless = hasResponse && isOneOf(status, ERRORS.noLeader);
     // All calls of a lost replica reach the next one at once, and may overload it.
     const isOverloaded = !hasResponse && status === resumable(this.#call.path, ERRORS.tooManyRequests);
     const canResume = this.#registry.hasResponse && acceptsWatches();
-    if (!canResume || !(isLeaderless || isOverloaded || REPLICA_ERRORS.has(status.message))) {
+    if (!canResume || !(isLeaderless || isOverloaded || isOneOf(status, ...REPLICA_ERRORS))) {
       this.end(status);
       return;
     }

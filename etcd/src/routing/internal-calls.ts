@@ -50,8 +50,8 @@ export function internalCall(
 /** Resolves to the response, as gRPC frames it. Rejects with an EtcdError. */
 function callFramed(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const call = internalCall(path, Infinity, ({ code, message }, response) =>
-      code === 0 ? resolve(response) : reject(new EtcdError(code, message)),
+    const call = internalCall(path, Infinity, ({ code, message, kind }, response) =>
+      code === 0 ? resolve(response) : reject(new EtcdError(code, message, kind)),
     );
     route(call).onMessage(request);
   });

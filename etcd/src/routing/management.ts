@@ -12,7 +12,7 @@ import {
 } from "@rhea/proto";
 import type { Host } from "../host.js";
 import { checkManagement } from "../state/manage.js";
-import { CODE, ERRORS, EtcdError } from "../status.js";
+import { CODE, ERRORS, EtcdError, isOneOf } from "../status.js";
 import { callUnary, type Route } from "./internal-calls.js";
 
 const PLACING = { limitMs: 20_000, pauseMs: 50 } as const;
@@ -57,7 +57,7 @@ export class Management {
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       const code = RHEA_CODES[error.code];
-      if (error.message !== ERRORS.absent.message)
+      if (!isOneOf(error, ERRORS.absent))
         throw new RheaError(code ?? "UNAVAILABLE", code ? error.message : `keyspace ${name}: ${error.message}; retry`);
       if (action === KeyspaceAction.KEYSPACE_DESCRIBE || action === KeyspaceAction.KEYSPACE_DELETE)
         return KeyspaceInfo.decode(toBytes(KeyspaceInfo, { name }));

@@ -6,12 +6,12 @@
 import { backoffMs } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
-import { UNTRUSTED_CA, KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
+import { KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
 import type { ReplicaCall, Outcome } from "../replica-call.js";
 import type { Host } from "../host.js";
 import type { Method } from "../replica/methods.js";
 import type { Replica } from "../replica/replica.js";
-import { CODE, ERRORS } from "../status.js";
+import { CODE, ERRORS, isOneOf } from "../status.js";
 import type { Links } from "./link.js";
 import type { Locator } from "./locator.js";
 import { bytesToOpen } from "./flow-control.js";
@@ -38,7 +38,7 @@ const REJECTION_DELAY_MS = 50;
 /** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
 const RELAY_MS = 5 / 2 ** 20;
 /** Clients retry these UNAVAILABLE errors. A retry here would only replace the message with a timeout's. */
-const SAME_ON_ALL_REPLICAS = new Set([UNTRUSTED_CA.message, ERRORS.replacing.message, ERRORS.following.message]);
+const SAME_ON_ALL_REPLICAS = [ERRORS.foreignCertificate, ERRORS.replacing, ERRORS.following];
 
 /** What routing needs from the store. */
 export interface RoutingContext {
@@ -197,7 +197,7 @@ export class RoutedCall implements CallListener {
   onOutcome(storeId: number, outcome: Outcome): void {
     const { locator, host } = this.#routing;
     const { keyspace } = this.origin;
-    const { code, message, isMisdirected, isAbsent, leaderStoreId } = outcome;
+    const { code, isMisdirected, isAbsent, leaderStoreId } = outcome;
     this.#attempt = undefined;
     if (storeId !== host.storeId) {
       if (leaderStoreId !== storeId || isMisdirected)
@@ -205,11 +205,11 @@ export class RoutedCall implements CallListener {
       if (this.method.needsLeader || code === 0) this.#routing.replicaOf(keyspace)?.health.onServedElsewhere();
     }
     // Failing one renewal would end the stream that all of its client's leases share.
-    const isRefusedRenewal = this.call.path === KEEP_ALIVE_PATH && message === ERRORS.tooManyRequests.message;
+    const isRefusedRenewal = this.call.path === KEEP_ALIVE_PATH && isOneOf(outcome, ERRORS.tooManyRequests);
     const mayRetry =
       isRefusedRenewal ||
       isMisdirected ||
-      (code === CODE.unavailable && this.method.isIdempotent && !SAME_ON_ALL_REPLICAS.has(message));
+      (code === CODE.unavailable && this.method.isIdempotent && !isOneOf(outcome, ...SAME_ON_ALL_REPLICAS));
     if (this.#request === undefined || !(mayRetry || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();

@@ -127,6 +127,7 @@ function parseJson(text: string): unknown {
     return JSON.parse(text);
   } catch (error) {
     // V8's message can quote the body, and a value must not reach a log.
+    // oxlint-disable-next-line rhea/no-message-matching -- V8 gives the position only as text
     const place = / at position \d+/.exec(RheaError.from(error).message)?.[0] ?? "";
     throw invalid(text === "" ? "the body is empty: send a JSON object" : `the body is not valid JSON${place}`);
   }

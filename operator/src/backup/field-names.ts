@@ -58,8 +58,8 @@ const FLAG = /(?<=^|[ (])--([a-z][-a-z0-9]*)(?:=([-\w]*))?/g;
  * Replaces flags with the fields that set them. A restore's flag that has no field is shown with the command that takes
  * it.
  */
-export function nameFields(message: string, subject: Subject): string {
-  return message
+export function nameFields(text: string, subject: Subject): string {
+  return text
     .split(VERBATIM)
     .map((part, index) => (index % 2 === 0 ? rewriteProse(part, subject) : part))
     .join("");

@@ -18,7 +18,7 @@ type FailureCause = Pick<ErrorDetails, "hasNoBackups" | "lastPointTime">;
 export type JobState =
   | { readonly kind: "starting" }
   /** It cannot start, for example without its Secret. */
-  | { readonly kind: "blocked"; readonly why: string }
+  | { readonly kind: "blocked"; readonly why: string; readonly isOnStandby?: boolean }
   /** `lastFailure` is why the previous attempt ended, and `report` is its result file. */
   | { readonly kind: "running"; readonly lastFailure?: string | undefined; readonly report?: string | undefined }
   | { readonly kind: "failed"; readonly why: string; readonly report?: string | undefined }

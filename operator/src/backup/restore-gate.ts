@@ -139,6 +139,7 @@ function outcomeOf(
   if (result !== undefined && result.id !== STARTED_EMPTY) return ["Restored", describeRestore(result, "cluster")];
   if (before?.status === "False" && restoredFrom === STARTED_EMPTY)
     return ["StartedEmpty", "the cluster started empty, because backup.destination had nothing to restore"];
+  // oxlint-disable-next-line rhea/no-message-matching -- a condition has no other field, and only its text depends on it
   if (before?.status === "True") return [before.reason, before.message.split(PINNING_ADVICE)[0] ?? ""];
   if (before?.status === "False" && before.reason !== "ManualRestore") return ["Restored", "the backup was restored"];
   return ["AlreadyInitialized", "spec.restoreFrom has no effect, because the cluster already exists"];

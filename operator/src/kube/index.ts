@@ -16,7 +16,7 @@ export { loadKubeConfig } from "./endpoint.js";
 export { delay } from "./http.js";
 export { Informer } from "./informer.js";
 export type { Change, InformerOptions, InformerView } from "./informer.js";
-export { errorOfResponse, isKubeNotFound } from "./kube-error.js";
+export { errorOfResponse, isKubeNotFound, isNamespaceTerminating, isQuotaRefusal, quotaAmounts } from "./kube-error.js";
 export * from "./objects.js";
 export { createPortForward } from "./port-forward.js";
 export { RESOURCES, apiVersionOf } from "./resources.js";

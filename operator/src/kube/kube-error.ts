@@ -10,8 +10,8 @@ interface StatusBody {
 }
 
 /**
- * Builds the error for a non-2xx response. `body` may be a Status object or any text; `what` names the request. A
- * Status's message is kept whole, because callers search it for causes such as "exceeded quota".
+ * Builds the error for a non-2xx response. `body` may be a Status object or any text; `what` names the request. The
+ * error ends with the Status's whole message, which is all that tells some refusals apart.
  */
 export function errorOfResponse(
   what: string,
@@ -91,4 +91,20 @@ export function isGone(error: unknown): boolean {
 /** Whether the object does not exist. */
 export function isKubeNotFound(error: unknown): boolean {
   return error instanceof RheaError && error.code === "KUBE_NOT_FOUND";
+}
+
+/** In a namespace that is being deleted nothing can be made any more. */
+export function isNamespaceTerminating(thrown: unknown): boolean {
+  const { code, message } = RheaError.from(thrown);
+  return code === "KUBE_FORBIDDEN" && message.includes("is being terminated");
+}
+
+/** Whether a ResourceQuota has refused the object. */
+export function isQuotaRefusal(message: string): boolean {
+  return message.includes("exceeded quota");
+}
+
+/** What was requested, is used and is allowed, if a ResourceQuota has refused: each as `name=quantity,...`. */
+export function quotaAmounts(message: string): string[] | undefined {
+  return /exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)$/.exec(message)?.slice(1);
 }

@@ -62,7 +62,7 @@ export async function startPd(
 function lostIfDamaged(error: RheaError, dataDir: string): RheaError {
   if (!isEngineDamage(error, `${dataDir}/data`)) return error;
   const advice = "remove this member and add an empty one, or rebuild PD if the others have no majority";
-  return new RheaError("DISK_LOST", `${error.message.split("; ")[0]}; ${advice}`, { cause: error });
+  return new RheaError("DISK_LOST", `${error.details.storeLoss ?? error.message}; ${advice}`, { cause: error });
 }
 
 /** Derives a member's configuration from `rhea-pd`'s settings. Throws INVALID_CONFIG. */

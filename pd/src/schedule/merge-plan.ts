@@ -16,7 +16,7 @@ import type { ScheduleContext } from "./context.js";
 import { addPeerSteps, addVoterSteps, removePeerStep, type MovePlan } from "./move-steps.js";
 import { placementRefusal, sharedDomains } from "./placement.js";
 
-const none = (reason: string): MovePlan => ({ kind: "none", reason });
+const none = (reason: string): MovePlan => ({ kind: "none", reason, isTransient: false });
 
 /** The regions before and after it, as far as they are known. */
 export function adjacentRegions(region: RegionView, { view }: ScheduleContext): readonly RegionView[] {

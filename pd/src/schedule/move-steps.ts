@@ -15,7 +15,14 @@ import {
 } from "../cluster/index.js";
 import { hasCaughtUp, isLivePeer, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
-import { chooseStore, hasFreeStore, isolationStoreIds, sharedByPeer, type Role } from "./placement.js";
+import {
+  chooseStore,
+  hasFreeStore,
+  isolationStoreIds,
+  sharedByPeer,
+  type NoPlacement,
+  type Role,
+} from "./placement.js";
 
 /** Adds a voter on a store; `peerId` 0 makes a new peer, else the existing learner is promoted. */
 export function addVoterSteps(storeId: number, peerId = 0): readonly Step[] {
@@ -100,7 +107,7 @@ export function isNeededForIsolation(region: RegionView, voter: RegionPeer, { vi
 /** The steps with their rationale, or why the move is not possible now. */
 export type MovePlan =
   | { readonly kind: "steps"; readonly steps: readonly Step[]; readonly rationale: string }
-  | { readonly kind: "none"; readonly reason: string };
+  | NoPlacement;
 
 /**
  * Plans to get a peer out of its region without losing a live voter's copy: a surplus voter is just removed,

@@ -33,11 +33,25 @@ const MAX_LISTED_REFUSALS = 8;
 /** A store for a new peer and the numbers that chose it, or why there is none. */
 export type Placement =
   | { readonly kind: "found"; readonly store: StoreView; readonly shared: number; readonly rationale: string }
-  | { readonly kind: "none"; readonly reason: string };
+  | NoPlacement;
+
+/** `isTransient`: a store that is refused now will soon be accepted. */
+export interface NoPlacement {
+  readonly kind: "none";
+  readonly reason: string;
+  readonly isTransient: boolean;
+}
 
 /** Why the store may get no new peer now, or undefined if it may. */
 export function placementRefusal(store: StoreView, context: ScheduleContext): string | undefined {
   return stateRefusal(store, context) ?? concurrencyRefusal(store, context);
+}
+
+/** Whether the store is refused only until its first heartbeat, or until its incoming peers have caught up. */
+export function isRefusedBriefly(store: StoreView, context: ScheduleContext): boolean {
+  if (stateRefusal(store, context) === undefined) return concurrencyRefusal(store, context) !== undefined;
+  const { view, nowMs } = context;
+  return store.stats === undefined && store.lifecycle === "up" && isLiveStore(store, nowMs, view.settings);
 }
 
 function stateRefusal(store: StoreView, { view, nowMs }: ScheduleContext): string | undefined {
@@ -134,6 +148,7 @@ export function chooseStore(
     | { store: StoreView; addFailures: number; shared: number; diskPressure: number; busy: number; score: number }
     | undefined;
   let candidates = 0;
+  let isTransient = false;
   let awaited = { shared: Infinity, reason: "" };
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
@@ -143,6 +158,7 @@ export function chooseStore(
       : (stateRefusal(store, context) ?? violation(store.storeId) ?? keyspace.refusal(store.storeId));
     if (refusal !== undefined) {
       refusals.push(`store ${store.storeId} is ${refusal}`);
+      isTransient ||= store.stats === undefined && isRefusedBriefly(store, context);
       continue;
     }
     const shared = sharedDomains(store, staying, context);
@@ -152,6 +168,7 @@ export function chooseStore(
     if (saturated !== undefined) {
       const reason = `store ${store.storeId} has ${saturated}`;
       refusals.push(reason);
+      isTransient = true;
       if (addFailures === 0 && shared < awaited.shared) awaited = { shared, reason };
       continue;
     }
@@ -172,10 +189,10 @@ export function chooseStore(
     const more = refusals.length > MAX_LISTED_REFUSALS ? `, and ${refusals.length - MAX_LISTED_REFUSALS} more` : "";
     const reason =
       refusals.length === 0 ? "every store has a peer of it" : refusals.slice(0, MAX_LISTED_REFUSALS).join(", ") + more;
-    return { kind: "none", reason: `no store for a new peer: ${reason}` };
+    return { kind: "none", reason: `no store for a new peer: ${reason}`, isTransient };
   }
   if (awaited.shared < best.shared)
-    return { kind: "none", reason: `waiting for the best failure domain: ${awaited.reason}` };
+    return { kind: "none", reason: `waiting for the best failure domain: ${awaited.reason}`, isTransient };
   const { regionIds, bytes } = context.view.regions.usage(best.store.storeId);
   const details = `${regionIds.size} regions, ${bytesText(bytes)}, ${best.shared} shared failure domains`;
   return {

@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
-import { keyspaceRange, isTransientRefusal } from "@rhea/proto";
+import type { RheaError } from "@rhea/common";
+import { keyspaceRange } from "@rhea/proto";
 import { PRIORITY } from "../operations/index.js";
 import {
   NOW,
@@ -170,7 +171,7 @@ describe("a refused replacement", () => {
       const influence = (storeId: number) => ({ ...context.influence(storeId), incoming });
       assert.throws(
         () => planRequest(request({ kind: "replace-peer", fromStoreId: 3 }), { ...context, influence }),
-        (error: Error) => code("OPERATION_REFUSED")(error) && isTransientRefusal(error.message) === isTransient,
+        (error: RheaError) => code("OPERATION_REFUSED")(error) && "retryAfterMs" in error.details === isTransient,
       );
     });
 });

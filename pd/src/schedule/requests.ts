@@ -40,10 +40,11 @@ import {
   withRemoval,
 } from "./move-steps.js";
 import { changePin, pinChanges, type PinChange } from "./pin-changes.js";
-import { chooseStore, placementRefusal } from "./placement.js";
+import { chooseStore, placementRefusal, isRefusedBriefly } from "./placement.js";
 
 /** The maximum number of pinned ranges per store. They share one record, and each key may be 4 KiB long. */
 const MAX_PINNED_RANGES = 100;
+const RETRY_AFTER_MS = 1_000;
 
 /** A request; 0 and "" mean absent. */
 export interface OperationRequest {
@@ -123,9 +124,10 @@ function propose(request: OperationRequest, steps: readonly Step[], rationale: s
   return { kind: "propose", proposal: { regionId, kind, steps, origin, priority: PRIORITY.requested, reason } };
 }
 
-function refuse(region: RegionView, why: string): never {
+/** `isTransient`: the refusal ends by itself. A voter that is catching up, as after an election, is not live yet. */
+function refuse(region: RegionView, why: string, isTransient = false): never {
   throw new RheaError("OPERATION_REFUSED", `${describeRegion(region)}: ${why}`, {
-    details: { regionId: region.regionId },
+    details: { regionId: region.regionId, ...(isTransient && { retryAfterMs: RETRY_AFTER_MS }) },
   });
 }
 
@@ -139,7 +141,7 @@ function planAdd(request: OperationRequest, region: RegionView, context: Schedul
         `learner ${learner.peerId} becomes a voter`,
       );
     const placement = chooseStore(region, [], context);
-    if (placement.kind === "none") refuse(region, placement.reason);
+    if (placement.kind === "none") refuse(region, placement.reason, placement.isTransient);
     return propose(request, addVoterSteps(placement.store.storeId), `adding a peer on ${placement.rationale}`);
   }
   return proposeOn(request, region, undefined, `adding a peer on store ${request.storeId}`, context);
@@ -173,7 +175,8 @@ function requireCapacity(region: RegionView, storeId: number, context: ScheduleC
   const store = context.view.stores.get(storeId);
   if (store === undefined) throw new RheaError("NOT_FOUND", `store ${storeId} is unknown to PD`);
   const refusal = placementRefusal(store, context) ?? keyspacePlacement(region, context).refusal(storeId);
-  if (refusal !== undefined) refuse(region, `store ${storeId} can take no peer: ${refusal}`);
+  if (refusal !== undefined)
+    refuse(region, `store ${storeId} can take no peer: ${refusal}`, isRefusedBriefly(store, context));
 }
 
 /**
@@ -222,7 +225,7 @@ function planRemove(request: OperationRequest, region: RegionView, context: Sche
     return doneWithoutPin(region, request.peerId === 0 ? request.storeId : 0, "the region has no such peer", context);
   if (isVoter(peer) && votersOf(region).length === 1) refuse(region, `peer ${peer.peerId} is its only voter`);
   const quorum = checkRemovalQuorum(region, peer.peerId, context.view, context.nowMs);
-  if (!quorum.isSafe) refuse(region, quorum.reason);
+  if (!quorum.isSafe) refuse(region, quorum.reason, true);
   return propose(
     request,
     [removePeerStep(peer)],
@@ -260,14 +263,14 @@ function planReplace(request: OperationRequest, region: RegionView, context: Sch
     isVoter(leaving) || hasSurplus || isReadReplica
       ? planReplacement(region, leaving, context)
       : planMove(region, leaving, context);
-  if (plan.kind === "none") refuse(region, plan.reason);
+  if (plan.kind === "none") refuse(region, plan.reason, plan.isTransient);
   return propose(request, plan.steps, `${rationale}: ${plan.rationale}`);
 }
 
 /** Without a live majority nothing can be committed: the request could only hang. */
 function requireLiveMajority(region: RegionView, context: ScheduleContext): void {
   const quorum = checkLiveMajority(region, context.view, context.nowMs);
-  if (!quorum.isSafe) refuse(region, quorum.reason);
+  if (!quorum.isSafe) refuse(region, quorum.reason, true);
 }
 
 function planTransfer(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {

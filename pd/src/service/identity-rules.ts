@@ -1,5 +1,5 @@
 /** Validates a registering store: its identity, incarnation (start count), name and address. Pure. */
-import { RheaError } from "@rhea/common";
+import { RheaError, lostStore } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "@rhea/raft";
 import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } from "../cluster/index.js";
 
@@ -56,7 +56,9 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEn
   const logEnd = logEndAfter({ ...incarnationOf(identity), logEnd: ownLogEnd }, lastBoot);
   if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame) {
     const log = `its log ends before frame ${logEnd} after ${logFrame} was durable`;
-    throw stale(`${log}: its disk is stale; restore its latest disk, or replace the store under a new name`);
+    throw lostStore("STALE_IDENTITY", `store ${storeId} (${known.name}): ${log}: its disk is stale`, {
+      advice: "restore its latest disk, or replace the store under a new name",
+    });
   }
 }
 

@@ -3,7 +3,7 @@
  * either directory has lost its votes or its data, and must never run under its id again. Stores and standalone raft
  * servers claim the identity at startup. PD members have a format of their own (pd/src/metadata/member-identity.ts).
  */
-import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
+import { RheaError, readWholeFile, replaceFile, lostStore, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { addBoot, addUnproven, marksOf, listedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
 import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json.js";
@@ -241,11 +241,9 @@ async function readFile(disk: Disk, directory: string): Promise<Identity | undef
   if ((await disk.stat(path)) === undefined) return undefined;
   const identity = decodeChecksummedJson(path, await readWholeFile(disk, path), VERSION);
   if (identity !== undefined) return identity as Identity;
-  throw new RheaError("CORRUPTION", `${path}: the identity file is damaged; replace this store under a new name`, {
-    details: { file: path },
-  });
+  throw lostStore("CORRUPTION", `${path}: the identity file is damaged`, { details: { file: path } });
 }
 
 function lost(what: string): RheaError {
-  return new RheaError("DISK_LOST", `${what}; a store that lost its disk cannot resume: replace it under a new name`);
+  return lostStore("DISK_LOST", `${what}; a store that lost its disk cannot resume`);
 }

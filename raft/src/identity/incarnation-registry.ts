@@ -3,7 +3,7 @@
  * are checked against it, so a rolled-back disk is detected even after all processes have restarted. A `Life` is one
  * boot: an incarnation and its nonce. See docs/internals/store-identity.md.
  */
-import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
+import { RheaError, readWholeFile, replaceFile, lostStore, type Disk } from "@rhea/common";
 import { bootMark, hasOtherUuid, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
 import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json.js";
 
@@ -131,8 +131,8 @@ export class IncarnationRegistry {
    */
   meet(storeId: number, life: Life): RheaError | undefined {
     if (this.#newest.get(storeId)?.incarnation === BANNED.incarnation) {
-      const message = `store ${storeId} was declared lost in a forced recovery: replace it with an empty store`;
-      return new RheaError("STALE_IDENTITY", message);
+      const advice = "replace it with an empty store";
+      return lostStore("STALE_IDENTITY", `store ${storeId} was declared lost in a forced recovery`, { advice });
     }
     const { incarnation, bootNonce } = life;
     const reported = this.#logs.get(storeId);
@@ -253,7 +253,7 @@ function isEarlier(reported: ReportedLog, { incarnation, bootNonce }: Life): boo
 
 function stale(storeId: number, why: string): RheaError {
   const advice = "restore its latest disk, or replace the store under a new name";
-  return new RheaError("STALE_IDENTITY", `store ${storeId} comes with ${why}; ${advice}`);
+  return lostStore("STALE_IDENTITY", `store ${storeId} comes with ${why}`, { advice });
 }
 
 /**
@@ -284,6 +284,5 @@ function rowsOf(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, Rep
 function decode(path: string, bytes: Buffer): Content {
   const content = decodeChecksummedJson(path, bytes, VERSION);
   if (content !== undefined) return content as Content;
-  const advice = "this disk cannot be trusted, replace the store under a new name";
-  throw new RheaError("CORRUPTION", `${path}: the file is damaged; ${advice}`, { details: { file: path } });
+  throw lostStore("CORRUPTION", `${path}: the file is damaged`, { details: { file: path } });
 }

@@ -3,7 +3,8 @@
  * is confined to the groups that had records in the frame, using the two copies of the group list at its end. Called by
  * `Replay`.
  */
-import { RheaError } from "@rhea/common";
+import type { RheaError } from "@rhea/common";
+import { lostStore } from "@rhea/common";
 import { viewOf } from "./byte-io.js";
 import {
   FRAME_HEADER_BYTES,
@@ -154,10 +155,10 @@ function copiesAmong(segment: Buffer, records: readonly number[], frames: readon
 
 /** Builds the error that refuses the whole log. */
 export function refuseLog(path: string, offset: number, what: string): RheaError {
-  return new RheaError(
+  return lostStore(
     "CORRUPTION",
-    `${path} offset ${offset}: ${what}: this log cannot be used, any group may have lost a vote or an entry; replace the store (a new name, an empty disk) and remove this one`,
-    { details: { file: path, offset } },
+    `${path} offset ${offset}: ${what}: this log cannot be used, any group may have lost a vote or an entry`,
+    { advice: "replace the store (a new name, an empty disk) and remove this one", details: { file: path, offset } },
   );
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
 import { deferred } from "@rhea/common";
-import { settle, TestDisk } from "@rhea/testkit";
+import { settle, TestDisk, rejection } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { viewOf } from "./byte-io.js";
 import { markPath } from "./durable-mark.js";
@@ -308,11 +308,10 @@ describe("recovery from damage", () => {
     const frame = frameAt(disk, 1, 2);
     flipBit(disk, segmentFile(1), frameEnd(frame) - 1);
     flipBit(disk, segmentFile(1), frameEnd(frame) - frame.listBytes - 1);
-    await assert.rejects(openTestLog(disk), {
-      code: "CORRUPTION",
-      message: new RegExp(`${segmentFile(1)} offset ${frame.offset}.*replace the store`),
-      details: { file: segmentFile(1), offset: frame.offset },
-    });
+    const { code, message, details } = await rejection(openTestLog(disk));
+    assert.deepEqual([code, details.file, details.offset], ["CORRUPTION", segmentFile(1), frame.offset]);
+    assert.match(message, new RegExp(`${segmentFile(1)} offset ${frame.offset}.*replace the store`));
+    assert.doesNotMatch(details.storeLoss ?? message, /replace/);
   });
 
   it("bounds several damaged frames in a row by headers forward and lists backward", async () => {

@@ -18,6 +18,7 @@ import {
   RheaError,
   callOnce,
   backoffMs,
+  lostStore,
   type Caller,
   type Environment,
   type RpcServer,
@@ -324,8 +325,8 @@ export class StaleDiskCheck {
     for (const [groupId, begin] of [...this.#waiting]) {
       const decision = this.#decide(groupId);
       if (decision.kind === "stale") {
-        const why = `it is the only voter of group ${groupId} there, which has others by now; replace the store under a new name`;
-        this.#options.onFatal(new RheaError("STALE_IDENTITY", `the disk of store ${this.#storeId} is stale: ${why}`));
+        const why = `it is the only voter of group ${groupId} there, which has others by now`;
+        this.#options.onFatal(lostStore("STALE_IDENTITY", `the disk of store ${this.#storeId} is stale: ${why}`));
         return;
       }
       if (decision.kind === "admitted") {

@@ -1,5 +1,5 @@
 /** The handshake that opens every raft stream between two stores, and its validation. */
-import { RheaError, callerUri, type Caller } from "@rhea/common";
+import { RheaError, callerUri, lostStore, type Caller } from "@rhea/common";
 import type { Handshake, HandshakeInit } from "@rhea/proto";
 import { MIN_LEVEL, tooOldError } from "@rhea/proto";
 import { MAX_NONCE_BYTES } from "../identity/boots.js";
@@ -161,7 +161,7 @@ export class Handshaker {
     if (hasJoined && !known.isNewest(storeId, directory)) known.forget(storeId);
     if (known.meet(storeId, directory) === undefined) return undefined;
     const why = "has run with another directory, and so has forgotten its votes and entries";
-    return new RheaError("STALE_IDENTITY", `the member at ${address} ${why}; replace it`);
+    return lostStore("STALE_IDENTITY", `the member at ${address} ${why}`, { advice: "replace it" });
   }
 
   /** Like `check`, and also verifies that the responder is the store that was dialled. */

@@ -267,7 +267,7 @@ export class PeerLink {
       this.#options.onBroken(this.storeId);
       return;
     }
-    const isGone = this.#wasReset && isRefusedConnection(error);
+    const isGone = this.#wasReset && error instanceof RheaError && error.details.isConnectionRefused === true;
     this.#wasReset = false;
     this.#backOff(this.#refusal ?? error ?? new RheaError("UNAVAILABLE", "the stream was closed without an answer"));
     if (isGone) this.#options.onGone(this.storeId);
@@ -300,9 +300,4 @@ export class PeerLink {
 /** Whether the other side answered and refused, in contrast to not being there. */
 function isRefusal(error: Error): boolean {
   return error instanceof RheaError && REFUSALS.includes(error.code);
-}
-
-/** Whether nothing listens at the address. The text is that of the operating system's error, which gRPC passes on. */
-function isRefusedConnection(error: Error | undefined): boolean {
-  return error?.message.includes("ECONNREFUSED") ?? false;
 }

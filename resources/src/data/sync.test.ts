@@ -211,7 +211,10 @@ describe("a RheaData's policy", () => {
 
   it("of another object refuses a Secret's value without the reason", async () => {
     const message = 'key "app/password" cannot have this value, by rule "*" of RheaData other';
-    store.beforeWrite = () => Promise.reject(new RheaError("POLICY_VIOLATION", `${message}: it has "hunter"`));
+    store.beforeWrite = () =>
+      Promise.reject(
+        new RheaError("POLICY_VIOLATION", `${message}: it has "hunter"`, { details: { brokenRule: message } }),
+      );
     assert.equal(await sync(declare(SECRET)), `RuleViolated: ${message}`);
   });
 

@@ -165,11 +165,11 @@ async function setPolicy({ store, applier }: SyncOptions, policy: Policy): Promi
 
 /** Rethrows an error that a retry may mend. */
 function refusalFor(error: unknown, desired: DesiredData): Refusal {
-  const { code, message } = RheaError.from(error);
+  const { code, message, details } = RheaError.from(error);
   if (code === "BATCH_TOO_LARGE" || code === "VALUE_TOO_LARGE") return refusal("TooLarge", message);
   if (code !== "POLICY_VIOLATION") throw error;
   if (desired.kind === "release" || !desired.entries.values().some(({ isSecret }) => isSecret))
     return refusal("RuleViolated", message);
-  // The reason, which follows the rule's object, can name the properties of a Secret's value.
-  return refusal("RuleViolated", /^.*? of RheaData [^\s:]+/s.exec(message)?.[0] ?? "a value breaks another's rule");
+  // The message can name the properties of a Secret's value.
+  return refusal("RuleViolated", details.brokenRule ?? "a value breaks another's rule");
 }

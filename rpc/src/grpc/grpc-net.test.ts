@@ -105,7 +105,10 @@ describe("grpcNet", () => {
     const address = await lonely.listen("127.0.0.1:0");
     await lonely.close(0);
     const other = net.connect(address);
-    await assert.rejects(other.unary(Upper, "x", { timeoutMs: 5000 }), { code: "UNAVAILABLE" });
+    await assert.rejects(other.unary(Upper, "x", { timeoutMs: 5000 }), {
+      code: "UNAVAILABLE",
+      details: { isConnectionRefused: true },
+    });
     other.close();
   });
 

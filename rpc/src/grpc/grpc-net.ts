@@ -149,10 +149,6 @@ class GrpcChannel implements RpcChannel {
     this.#security.abandon();
   }
 
-  /**
-   * The message of a refused connection must keep `ECONNREFUSED`. Raft's `PeerLink` takes that text as evidence that a
-   * process has died, and fails over without waiting for an election timeout.
-   */
   #toError(error: grpc.ServiceError, what: string): RheaError {
     if (error.code !== grpc.status.UNAVAILABLE) return fromStatus(error, what);
     const where = this.#dialled === this.address ? "" : ` (dialled as ${this.#dialled})`;
@@ -165,8 +161,17 @@ class GrpcChannel implements RpcChannel {
       details = closeReason;
     }
     const failure = fromStatus(error, `${what}${where}`, details);
-    if (!this.#security.isCertificateRefused) return failure;
-    return new RheaError(failure.code, failure.message, { cause: error, details: { isCertificateRefused: true } });
+    // Without a cause, the error is the server's answer.
+    if (failure.cause === undefined) return failure;
+    const isConnectionRefused = details.includes("ECONNREFUSED");
+    const { isCertificateRefused } = this.#security;
+    return new RheaError(failure.code, failure.message, {
+      cause: error,
+      details: {
+        ...(isConnectionRefused && { isConnectionRefused }),
+        ...(isCertificateRefused && { isCertificateRefused }),
+      },
+    });
   }
 
   unary<ReqInit, Req, ResInit, Res>(

@@ -7,11 +7,11 @@ import {
   ERROR_CODES,
   LONG_STEP_BYTES,
   RheaError,
-  UNKNOWN_CALL,
   asBuffer,
   errorFromJson,
   errorToJson,
   scheduleLongStep,
+  unknownCall,
   type Caller,
   type RpcContext,
   type RpcStream,
@@ -53,10 +53,7 @@ export function detailsOf(error: grpc.ServiceError): string {
     .replace(/ \(\d{4}-\d\d-\d\dT[\d:.]+Z\)$/, "");
 }
 
-/**
- * The error that a status stands for. `what`: the call, for the message. Callers match two texts: `UNKNOWN_CALL` must
- * end its message, and `ECONNREFUSED` in the details must be kept for raft's fast failover.
- */
+/** The error that a status stands for. `what`: the call, for the message. */
 export function fromStatus(error: grpc.ServiceError, what: string, details = detailsOf(error)): RheaError {
   const packed = error.metadata.get(ERROR_KEY)[0];
   if (packed !== undefined) return errorFromJson(packed.toString());
@@ -68,9 +65,7 @@ export function fromStatus(error: grpc.ServiceError, what: string, details = det
       // grpc-js reports this too if a server dies during an upload. The caller's own cancellation is settled earlier.
       return new RheaError("UNAVAILABLE", `${what}: the stream was reset`, { cause: error });
     case grpc.status.UNIMPLEMENTED:
-      return new RheaError("VERSION_UNSUPPORTED", `${message}: ${UNKNOWN_CALL}`, {
-        cause: error,
-      });
+      return unknownCall(message, error);
     case grpc.status.RESOURCE_EXHAUSTED:
       return new RheaError("BATCH_TOO_LARGE", message, { cause: error });
     default:

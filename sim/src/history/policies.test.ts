@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import { createClient } from "@rhea/client";
+import type { RheaError } from "@rhea/common";
 import { APPLIER, POLICY_LIMITS, inventoryKey, policyCallsOf, type KeyPolicyInit } from "@rhea/proto";
 import { compileProcedures } from "@rhea/store";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
@@ -66,6 +67,9 @@ describe("policies in a simulated cluster @slow", function () {
       ];
       for (const write of writes)
         await assert.rejects(finish<unknown>(write()), { ...REFUSED, message: /"\*\.percent"/ });
+      await assert.rejects(finish(kv.atomic().put(other, "1").put(key, "1000").commit()), ({ details }: RheaError) =>
+        /^key .* by rule "\*\.percent" of RheaData \S+$/.test(details.brokenRule ?? ""),
+      );
     }
     assert.deepEqual(await finish(kv.scan({ prefix: "t/" })), []);
     const packed = await finish(

@@ -12,7 +12,8 @@
  *
  * `onFatal` is called at most once, whichever part fails.
  */
-import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
+import type { RheaError } from "@rhea/common";
+import { fromLatin1, yieldBeforeLongStep, lostStore } from "@rhea/common";
 import { MIN_LEVEL, rulesAt, FEATURE_LEVEL } from "@rhea/proto";
 import { IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { FirstLevel } from "../base/first-level.js";
@@ -181,10 +182,10 @@ async function openOwnLog(
   const { newestLogIncarnation } = options;
   if (newestLogIncarnation !== undefined && log.newestIncarnation > newestLogIncarnation) {
     await log.close();
-    throw new RheaError(
+    throw lostStore(
       "DISK_LOST",
       `${options.logDirectory}: the log was written by incarnation ${log.newestIncarnation}, but the data only by ${newestLogIncarnation}: ` +
-        "one of them is stale; replace this store under a new name",
+        "one of them is stale",
     );
   }
   // Frames written before this process joins a group must not make a stale disk look current, so they are never

@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
+import type { RheaError } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import type { KvEngine } from "../kv/engine.js";
@@ -151,7 +152,10 @@ describe("leveldb engine under faults", () => {
       await engine.close();
       writeFileSync(manifest, tear(readFileSync(manifest), size));
       const before = names();
-      await assert.rejects(open(), { code: "CORRUPTION", details: { file: manifest } });
+      await assert.rejects(
+        open(),
+        ({ code, details }: RheaError) => code === "CORRUPTION" && details.file === manifest,
+      );
       assert.deepEqual(names(), before);
     });
   }

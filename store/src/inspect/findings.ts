@@ -64,7 +64,8 @@ export class Findings {
   }
 }
 
-/** An error's message without its trailing advice, because a finding gives its own. */
+/** An error's message without the advice to replace the store, because a finding gives its own. */
 export function reasonOf(error: unknown): string {
-  return RheaError.from(error).message.split("; ")[0] ?? "";
+  const { message, details } = RheaError.from(error);
+  return details.storeLoss ?? message;
 }

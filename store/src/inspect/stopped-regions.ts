@@ -8,7 +8,7 @@ import type { KvEngine } from "../kv/engine.js";
 import { missingMergeTombstone } from "../merge/merges.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
 import type { StoredRegion } from "../region/replicated-state.js";
-import { reasonOf, type Findings } from "./findings.js";
+import type { Findings } from "./findings.js";
 
 /** What the log has of a group. */
 export type LoggedGroup = Omit<GroupLog, "entries">;
@@ -105,8 +105,8 @@ function assumedLog({ record: { descriptor, peerId }, applied: { index, term } }
 function toStoppedRegion(recovery: StartupAction, logOf: ReadonlyMap<number, LoggedGroup>): StoppedRegion {
   const data = { record: recovery.stored?.record, applied: recovery.stored?.applied };
   if (recovery.kind === "fault") {
-    const { regionId, peerId, error } = recovery.group;
-    return { regionId, peerId, state: "damaged", why: reasonOf(error).replace(`region ${regionId}: `, ""), ...data };
+    const { regionId, peerId } = recovery.group;
+    return { regionId, peerId, state: "damaged", why: recovery.reason, ...data };
   }
   if (recovery.kind === "await")
     return { regionId: recovery.regionId, peerId: recovery.peerId, state: "awaiting", ...data };

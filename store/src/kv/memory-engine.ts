@@ -8,6 +8,7 @@ import {
   isError,
   createOrderedMap,
   RheaError,
+  lostStore,
   type Disk,
   type DiskFile,
   type KeyRange,
@@ -247,7 +248,7 @@ class MemoryKv implements KvEngine {
       at = frame.next;
     }
     if (at < bytes.length && hasFrameAfter(bytes, at)) {
-      throw new RheaError("CORRUPTION", `${path}: bad frame at byte ${at} before valid ones; replace this store`, {
+      throw lostStore("CORRUPTION", `${path}: bad frame at byte ${at} before valid ones`, {
         details: { file: path, offset: at },
       });
     }

@@ -1,5 +1,5 @@
 /** Joins a store to its cluster: allocates its id, registers it with PD, and competes to bootstrap the first region. */
-import { RheaError, readWholeFile, replaceFile, retry, type Disk, type Rng } from "@rhea/common";
+import { readWholeFile, replaceFile, retry, lostStore, type Disk, type Rng } from "@rhea/common";
 import { MIN_LEVEL, PdMethods, PeerRole, StoreState, type StoreInit } from "@rhea/proto";
 import { createIdentity, type IdentityDirectories } from "@rhea/raft";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -41,10 +41,9 @@ export async function registerStore(
       store?.name === who.name && store.state !== StoreState.STORE_TOMBSTONE && !who.replaces?.includes(store.storeId),
   )?.store;
   if (known !== undefined && known !== null) {
-    throw new RheaError(
+    throw lostStore(
       "DISK_LOST",
-      `PD knows ${who.name} as store ${known.storeId}, but ${directories.dataDirectory} has no identity: its disk was lost; ` +
-        "replace it under a new name",
+      `PD knows ${who.name} as store ${known.storeId}, but ${directories.dataDirectory} has no identity: its disk was lost`,
     );
   }
   const { firstId } = await pd.call(PdMethods.AllocId, { header, count: 1 }, CALL_MS);
@@ -164,7 +163,7 @@ async function readPreparing({ disk, dataDirectory }: JoinOptions): Promise<Prep
     if (!(error instanceof SyntaxError)) throw error;
   }
   const advice = "this store holds nothing yet, replace it under a new name";
-  throw new RheaError("CORRUPTION", `${path}: the file is damaged; ${advice}`, { details: { file: path } });
+  throw lostStore("CORRUPTION", `${path}: the file is damaged`, { advice, details: { file: path } });
 }
 
 async function newIds(options: JoinOptions): Promise<Preparing> {

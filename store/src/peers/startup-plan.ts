@@ -39,6 +39,7 @@ export type StartupAction =
       readonly kind: "fault";
       readonly stored: StoredRegion | undefined;
       readonly group: RegionFault;
+      readonly reason: string;
       readonly markCorrupt: boolean;
     };
 
@@ -77,6 +78,7 @@ function faultOf(regionId: number, peerId: number, stored: StoredRegion | undefi
     kind: "fault",
     stored,
     group: { regionId, peerId, error: peerFault(regionId, reason) },
+    reason,
     markCorrupt,
   });
 }

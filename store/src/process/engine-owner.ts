@@ -3,7 +3,7 @@
  * otherwise go unnoticed. The file's content is compared exactly, so changing its form would stop every existing store
  * with DISK_LOST.
  */
-import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
+import { readWholeFile, replaceFile, lostStore, type Disk } from "@rhea/common";
 
 const FILE = "OWNER";
 
@@ -16,5 +16,5 @@ export async function claimEngine(disk: Disk, directory: string, uuid: string, i
   if (isNew || (await disk.stat(file)) === undefined) return replaceFile(disk, directory, FILE, Buffer.from(uuid));
   if ((await readWholeFile(disk, file)).toString() === uuid) return;
   const advice = "restore this store's own directory, or replace the store under a new name";
-  throw new RheaError("DISK_LOST", `${directory} belongs to another store: ${advice}`, { details: { file } });
+  throw lostStore("DISK_LOST", `${directory} belongs to another store`, { advice, details: { file } });
 }

@@ -82,6 +82,9 @@ async function requestConsent(pd: PdChannel, clusterId: number, store: StoreInit
   } catch (thrown) {
     const error = RheaError.from(thrown);
     if (ERROR_CODES[error.code].retryable || WAITS.has(error.code)) return `PD: ${error.message}`;
-    throw new RheaError(refusal.code, `${refusal.message}; ${error.message}`, { cause: error });
+    throw new RheaError(refusal.code, `${refusal.message}; ${error.message}`, {
+      cause: error,
+      details: refusal.details,
+    });
   }
 }

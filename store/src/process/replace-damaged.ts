@@ -30,7 +30,7 @@ export async function replaceDamaged(
   const directories = directoriesOf(config, env.disk);
   const identity = (await readIdentity(directories))?.data;
   if (identity?.name !== config.name || identity.clusterId !== (config.clusterId ?? identity.clusterId)) throw damage;
-  const [finding = ""] = damage.message.split("; ");
+  const finding = damage.details.storeLoss ?? damage.message;
   env.logger.log("error", `${finding}: this store serves no more`, { code: damage.code });
   const { storeId, name, uuid } = identity;
   const endMs = env.clock.monotonicMs() + CONSENT_MS;
@@ -40,13 +40,14 @@ export async function replaceDamaged(
     directories,
     identity,
     store: { storeId, name, uuid: Buffer.from(uuid, "hex") },
-    refusal: new RheaError("DISK_LOST", damage.message, { cause: damage }),
+    refusal: new RheaError("DISK_LOST", damage.message, { cause: damage, details: { storeLoss: finding } }),
     disk: "damaged",
     onWaiting: (why) => {
       if (env.clock.monotonicMs() < endMs) return;
       const advice = "start PD and the other stores, or see docs/operating/recovery.md#handle-a-damaged-disk";
       const message = `${finding}; the data is kept, because it may be the last copy (${why}): ${advice}`;
-      throw new RheaError("CORRUPTION", message, { cause: damage, details: damage.details });
+      const { storeLoss: _, ...details } = damage.details;
+      throw new RheaError("CORRUPTION", message, { cause: damage, details });
     },
   });
 }

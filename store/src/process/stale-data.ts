@@ -2,7 +2,7 @@
  * Moves a stale (rolled-back) disk's data into subdirectories when a store reinitializes, and deletes it after a delay.
  * A progress file makes the move resumable after a crash.
  */
-import { readWholeFile, RheaError, replaceFile, type Disk, type Logger, type Scheduler } from "@rhea/common";
+import { readWholeFile, replaceFile, lostStore, type Disk, type Logger, type Scheduler } from "@rhea/common";
 import { verifyIdentity, type Identity, type IdentityDirectories } from "@rhea/raft";
 
 const PROGRESS_FILE = "begins-anew.json";
@@ -121,8 +121,7 @@ function parse(path: string, text: string): Progress {
   try {
     return JSON.parse(text) as Progress;
   } catch (cause) {
-    const advice = "replace this store under a new name";
-    throw new RheaError("CORRUPTION", `${path}: the file is damaged; ${advice}`, { cause, details: { file: path } });
+    throw lostStore("CORRUPTION", `${path}: the file is damaged`, { cause, details: { file: path } });
   }
 }
 

@@ -8,6 +8,7 @@ import {
   openMemberPorts,
   rateLimitedLogger,
   withClosers,
+  lostStore,
   type Closers,
   type Disk,
 } from "@rhea/common";
@@ -112,8 +113,6 @@ export interface StoreDependencies {
 export interface RunningStore {
   readonly storeId: number;
   readonly identity: ClaimedIdentity;
-  /** Whether it was a member of its cluster before this start. */
-  readonly hadData: boolean;
   /** The store as registered with PD. */
   readonly registered: StoreInit;
   /** Bound `host:port`. */
@@ -177,7 +176,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
     const hadData = wasMember(dependencies, claimed, engine, caches);
-    const parts = { storeId, identity, hadData, engine, recovery, ...files, directories, hasJoined, ...caches };
+    const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, ...caches };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const latency = closers.keep(createLatencyMonitor(config, dependencies, claimed, caches));
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts, latency);
@@ -511,9 +510,9 @@ async function makeIdentity(
   const hasRegions = (await leftovers.next(1)).length > 0;
   await leftovers.close();
   if (hasRegions || fakePd?.initialState === "existing") {
-    throw new RheaError(
+    throw lostStore(
       "DISK_LOST",
-      `${config.dataDir} has no identity but ${hasRegions ? "holds regions" : "the store is not said to be new"}: replace it under a new name`,
+      `${config.dataDir} has no identity but ${hasRegions ? "holds regions" : "the store is not said to be new"}`,
     );
   }
   if (pd !== undefined) {

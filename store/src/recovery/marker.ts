@@ -4,7 +4,7 @@
  * It is replaced atomically, and both writing and removing it are durable when they resolve. A damaged file stops the
  * start, because ignoring it would let partly repaired replicas rejoin raft.
  */
-import { RheaError, readWholeFile, replaceFile } from "@rhea/common";
+import { readWholeFile, replaceFile, lostStore } from "@rhea/common";
 import type { RecoveryMarker } from "@rhea/proto";
 import type { IdentityDirectories } from "@rhea/raft";
 
@@ -19,7 +19,7 @@ export async function readMarker({ disk, dataDirectory }: IdentityDirectories): 
     const { survivors, resetsAll, isCommitted } = JSON.parse(text) as RecoveryMarker;
     return { survivors: survivors.map(Number), resetsAll, isCommitted };
   } catch (cause) {
-    throw new RheaError("CORRUPTION", `${file}: the file is damaged; replace this store`, { cause, details: { file } });
+    throw lostStore("CORRUPTION", `${file}: the file is damaged`, { cause, details: { file } });
   }
 }
 

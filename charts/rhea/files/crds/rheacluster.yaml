@@ -2425,6 +2425,9 @@ spec:
                     message:
                       description: Why PD is not responding.
                       type: string
+                    hasLostData:
+                      description: True while PD runs without its records, until they are rebuilt from the stores.
+                      type: boolean
                     nextOrdinal:
                       description: Ordinal that the next member's name will end in.
                       type: integer

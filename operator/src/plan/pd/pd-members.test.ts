@@ -254,6 +254,10 @@ describe("a placement driver that has lost its records", () => {
     assert.deepEqual(actionsOf(seen, wanted({ storeReplicas: 1 })), ["start demo-store-2"]);
   });
 
+  it("says so in the status, for kubectl rhea recover", () => {
+    assert.equal(plan(seen, wanted(), NOW).status.pd.hasLostData, true);
+  });
+
   it("is Blocked with the command that ends it", () => {
     const { status } = plan(seen, wanted(), NOW);
     const blocked = status.conditions.find(({ type }) => type === "Blocked");

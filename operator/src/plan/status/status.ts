@@ -1,4 +1,3 @@
-import { PD_LOST_DATA } from "@rhea/common/kubernetes";
 import type { RolloutStatus } from "@rhea/resources";
 import type { PdMemberStatus, PlannedAction, RheaClusterStatus, StoreStatus } from "../../api/index.js";
 import { describeStep, type PlanPart } from "../action.js";
@@ -76,6 +75,7 @@ export function makeStatus(
       members: pds.filter(({ record }) => record.process.kind === "running").length,
       ...(leader === undefined ? {} : { leader }),
       ...(message === undefined ? {} : { message }),
+      ...(context.observed.view?.recordsLost === undefined ? {} : { hasLostData: true }),
       list: pds.map(pdStatus),
     },
     stores: stores.map((store) => ({
@@ -188,7 +188,7 @@ function countsWithoutPd({ observed, stores }: Context, wanted: number): string 
 function pdMessage({ observed, pds }: Context): string {
   if (observed.host === undefined && !pds.some(({ record }) => record.process.kind === "running"))
     return "it is not running";
-  if (observed.view?.recordsLost !== undefined) return `${PD_LOST_DATA}: see Blocked`;
+  if (observed.view?.recordsLost !== undefined) return "it has lost its data: see Blocked";
   return observed.view === undefined ? "it has not responded yet" : "it has stopped responding";
 }
 

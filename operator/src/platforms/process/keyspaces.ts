@@ -36,7 +36,7 @@ export class LocalKeyspaces {
   readonly #jobs: LocalJobs;
   readonly #onEvent: (line: string) => void;
   /** Documents not applied yet, each with the error of its last attempt. */
-  #pending = new Map<RheaKeyspace, string | undefined>();
+  #pending = new Map<RheaKeyspace, { code?: string; text: string } | undefined>();
 
   constructor(platform: Platform, layout: Layout, jobs: LocalJobs, onEvent: (line: string) => void) {
     this.#platform = platform;
@@ -49,7 +49,7 @@ export class LocalKeyspaces {
   get problems(): readonly string[] {
     return [...this.#pending].map(
       ([document, error]) =>
-        `keyspace ${keyspaceNameOf(document)}: ${error ?? "waiting for a healthy cluster in mode Reconcile"}`,
+        `keyspace ${keyspaceNameOf(document)}: ${error?.text ?? "waiting for a healthy cluster in mode Reconcile"}`,
     );
   }
 
@@ -87,7 +87,7 @@ export class LocalKeyspaces {
     this.#pending.delete(document);
     try {
       if (await this.#isRestoring(document)) {
-        this.#pending.set(document, "being restored");
+        this.#pending.set(document, { text: "being restored" });
         return false;
       }
       const change = await apply(this.#platform.admin.keyspaces, document);
@@ -95,9 +95,9 @@ export class LocalKeyspaces {
       return true;
     } catch (error) {
       const { code, message } = RheaError.from(error);
-      if (lastError?.startsWith(code) !== true)
+      if (lastError?.code !== code)
         this.#onEvent(`keyspace ${keyspaceNameOf(document)}: ${code}: ${message}; retrying`);
-      this.#pending.set(document, `${code}: ${message}`);
+      this.#pending.set(document, { code, text: `${code}: ${message}` });
       return false;
     }
   }

@@ -1,10 +1,10 @@
 /** Errors about a lost or damaged directory come from code that stores share, and end with advice for a store. */
-import { RheaError, withoutStoreAdvice } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { Settings } from "./settings.js";
 
 /** Returns the error with the steps that replace a member of a standalone group, if it needs them. */
 export function withReplacementAdvice(error: RheaError, { address, dataDirectory, logDirectory }: Settings): RheaError {
-  const cause = withoutStoreAdvice(error.message);
+  const cause = error.details.storeLoss;
   if (error.code !== "DISK_LOST" && cause === undefined) return error;
   const isLogApart = !logDirectory.startsWith(`${dataDirectory}/`);
   const directories = isLogApart ? `both ${dataDirectory} and ${logDirectory}` : dataDirectory;

@@ -821,6 +821,8 @@ export interface PdStatus {
   readonly leader?: string;
   /** Why PD is not responding. */
   readonly message?: string;
+  /** True while PD runs without its records, until they are rebuilt from the stores. */
+  readonly hasLostData?: boolean;
   /** Ordinal that the next member's name will end in. */
   readonly nextOrdinal?: number;
   /** Status of each member. */
@@ -5238,6 +5240,10 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "message": {
               "description": "Why PD is not responding.",
               "type": "string"
+            },
+            "hasLostData": {
+              "description": "True while PD runs without its records, until they are rebuilt from the stores.",
+              "type": "boolean"
             },
             "nextOrdinal": {
               "description": "Ordinal that the next member's name will end in.",

@@ -43,7 +43,10 @@ describe("LevelDB's binding", () => {
       assert.equal((await loadedBinding()).verifiesBlocks, false);
       await engine.close();
       changeValue("key/1200");
-      await assert.rejects(open(), { code: "CORRUPTION", details: { file: tableOf() } });
+      await assert.rejects(
+        open(),
+        ({ code, details }: RheaError) => code === "CORRUPTION" && details.file === tableOf(),
+      );
     });
     return;
   }
@@ -144,7 +147,10 @@ describe("LevelDB's binding", () => {
       await open();
       assert.deepEqual(engine.get("key/1000"), rows["key/1000"]);
       await engine.close();
-      await assert.rejects(open("killed"), { code: "CORRUPTION", details: { file: tableOf("killed") } });
+      await assert.rejects(
+        open("killed"),
+        ({ code, details }: RheaError) => code === "CORRUPTION" && details.file === tableOf("killed"),
+      );
     });
 
     it("verifies all tables at the start after an I/O error", async () => {
@@ -154,7 +160,10 @@ describe("LevelDB's binding", () => {
       assert.throws(() => engine.get("key/1000"), { code: "DISK_FAILED" });
       await engine.close();
       assert.ok(!existsSync(inFolder("kv", "DAMAGED")));
-      await assert.rejects(open(), { code: "CORRUPTION", details: { file: tableOf() } });
+      await assert.rejects(
+        open(),
+        ({ code, details }: RheaError) => code === "CORRUPTION" && details.file === tableOf(),
+      );
     });
 
     it("returns a slice as one buffer", async () => {

@@ -1,5 +1,5 @@
 /** Translates the errors of classic-level. */
-import { isError, RheaError } from "@rhea/common";
+import { isError, RheaError, lostStore } from "@rhea/common";
 
 function codeOf(error: unknown): string {
   return isError(error) && "code" in error ? String(error.code) : "";
@@ -10,15 +10,10 @@ function messageOf(error: unknown): string {
   return isError(error.cause) ? `${error.message}: ${error.cause.message}` : error.message;
 }
 
-/**
- * The error for files that are damaged or missing. Offline checks drop the advice by cutting the message at its first
- * "; " (`reasonOf`).
- */
+/** The error for files that are damaged or missing. */
 export function damagedError(file: string, problem: string, cause?: unknown): RheaError {
-  return new RheaError("CORRUPTION", `${file}: ${problem}; replace this store, do not repair the files`, {
-    cause,
-    details: { file },
-  });
+  const advice = "replace this store, do not repair the files";
+  return lostStore("CORRUPTION", `${file}: ${problem}`, { advice, cause, details: { file } });
 }
 
 export function openError(directory: string, error: unknown): RheaError {

@@ -166,7 +166,9 @@ export class ScrubThread {
   #condemn(damage: RheaError): void {
     if (this.#refusal?.code === "CORRUPTION") return;
     try {
-      writeFileSync(join(this.#directory, DAMAGE_MARKER), `${damage.message.split("; ")[0]}\n`, { flush: true });
+      writeFileSync(join(this.#directory, DAMAGE_MARKER), `${damage.details.storeLoss ?? damage.message}\n`, {
+        flush: true,
+      });
     } catch (error) {
       this.#warnings.log("error", "could not record that a table is damaged", { error: String(error) });
       this.#mark("suspect");

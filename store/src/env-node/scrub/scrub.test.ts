@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, readdirSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { silentLogger } from "@rhea/common";
+import { silentLogger, type RheaError } from "@rhea/common";
 import { createRandom, folderPerTest, overwrite, type SimRandom } from "@rhea/testkit";
 import { inSlices, type KvEngine } from "../../kv/engine.js";
 import { writeRows } from "../../testing/kv-rows.js";
@@ -86,7 +86,7 @@ describe("scrubbing LevelDB's tables", () => {
     for (const bytes of [Buffer.from(whole).fill(0, SECTOR, 2 * SECTOR), whole.subarray(0, -1)]) {
       writeFileSync(table(), bytes);
       const before = files();
-      await assert.rejects(open(), { code: "CORRUPTION", details: { file: table() } });
+      await assert.rejects(open(), ({ code, details }: RheaError) => code === "CORRUPTION" && details.file === table());
       assert.deepEqual(files(), before);
     }
   });

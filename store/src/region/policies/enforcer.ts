@@ -40,6 +40,11 @@ function writesOf(command: Command): readonly Write[] {
 const violation = (key: Uint8Array, why: string): RheaError =>
   new RheaError("POLICY_VIOLATION", `key ${quoteKey(key)} ${why}`);
 
+function valueError(key: Uint8Array, rule: string, reason: string): RheaError {
+  const brokenRule = `key ${quoteKey(key)} cannot have this value, by ${rule}`;
+  return new RheaError("POLICY_VIOLATION", `${brokenRule}: ${reason}`, { details: { brokenRule } });
+}
+
 function protectedError(key: Uint8Array, { name }: KeyPolicy): RheaError {
   return violation(key, `is declared by RheaData ${name}, which has driftPolicy: Reject: change it there`);
 }
@@ -96,7 +101,7 @@ export class PolicyEnforcer {
       const rules = (compiled.rules ??= compileRules(policy.rules));
       if (value !== "computed") {
         const found = rules.violation(name, value);
-        return found && violation(key, `cannot have this value, by ${ruleText(found.pattern)}: ${found.reason}`);
+        return found && valueError(key, ruleText(found.pattern), found.reason);
       }
       const pattern = rules.patternFor(name);
       if (pattern === undefined) return undefined;

@@ -10,7 +10,7 @@ import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import { secretsOf, type BackupSpec } from "../../../api/index.js";
 import { describeFailure, parseResult, secretProblem, type Job, type JobState } from "../../../backup/index.js";
-import { RESOURCES, rheaContainerStatus, type ObjectMeta, type Pod } from "../../../kube/index.js";
+import { RESOURCES, rheaContainerStatus, isQuotaRefusal, type ObjectMeta, type Pod } from "../../../kube/index.js";
 import {
   JOB_ANNOTATION,
   RESTARTED_AT_ANNOTATION,
@@ -23,7 +23,6 @@ import { currentImage, imageForPods } from "../observe/cluster-image.js";
 import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
 import { findInitProblem, findProblem, outdatedPullSettings } from "../observe/pending.js";
-import { isQuotaRefusal } from "../execute/refusals.js";
 import { awaitsVolumeRestore } from "../observe/restored-pods.js";
 import { ensureObject } from "../execute/sync-objects.js";
 import { abortsReconcile, attempt, type Writer } from "../execute/writer.js";

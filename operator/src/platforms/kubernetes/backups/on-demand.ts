@@ -23,7 +23,6 @@ interface RheaBackupObject extends KubeObject {
 export const BACKUPS = RESOURCES.rheaBackups as Resource<RheaBackupObject>;
 
 const POLL_MS = 3_000;
-const ON_STANDBY = "is not the primary: the backup is taken after its promotion";
 
 type Deps = Pick<PlatformDeps, "kube" | "caches" | "isLeader" | "settings" | "clock" | "events">;
 
@@ -57,7 +56,7 @@ export async function reconcileBackup(
     // Any other state is that of a cached pod, which may be gone.
     if (started.kind === "starting" || started.kind === "blocked") state = started;
   }
-  await writeStatus(deps, writer, object, onDemandStatus(state));
+  await writeStatus(deps, writer, object, onDemandStatus(state), state.kind === "blocked" && state.isOnStandby);
   return { requeueAfterMs: POLL_MS };
 }
 
@@ -71,12 +70,13 @@ async function writeStatus(
   writer: Writer,
   object: RheaBackupObject,
   progress: RheaBackupStatus,
+  isOnStandby = false,
 ): Promise<void> {
-  const health = healthOf(progress);
+  const health = { ...healthOf(progress), ...(isOnStandby && { reason: "Standby" }) };
   const status = { ...progress, ...healthStatus(object, health, formatTime(clock.wallMs())) };
   if (isDeepStrictEqual(status, object.status)) return;
   await writer.applyStatus(BACKUPS, { metadata: keyOf(object), status });
-  if (isDeepStrictEqual(health, healthOf(object.status))) return;
+  if (isDeepStrictEqual(healthOf(progress), healthOf(object.status))) return;
   const type = progress.error === undefined ? "Normal" : "Warning";
   events.record({ regarding: object, type, reason: health.reason, action: "Backup", note: health.message });
 }
@@ -84,7 +84,6 @@ async function writeStatus(
 function healthOf({ phase = "Pending", error, id = "", time = "" }: RheaBackupStatus = {}): Health {
   switch (phase) {
     case "Pending":
-      if (error?.endsWith(ON_STANDBY) === true) return { state: "waiting", reason: "Standby", message: error };
       return { state: "waiting", reason: phase, message: error ?? "waiting for its pod to start" };
     case "Running":
       return { state: "waiting", reason: phase, message: "the backup is being written" };
@@ -102,8 +101,9 @@ function hasEnded({ status }: RheaBackupObject): boolean {
 async function start(deps: Deps, writer: Writer, object: RheaBackupObject, podName: string): Promise<JobState> {
   const { namespace = "", name = "", uid = "" } = object.metadata ?? {};
   const key = `${namespace}/${object.spec.clusterName}`;
-  const blocked = (why: string): JobState => ({
+  const blocked = (why: string, isOnStandby = false): JobState => ({
     kind: "blocked",
+    isOnStandby,
     why: `RheaCluster ${object.spec.clusterName} ${why}`,
   });
   const cluster = deps.caches.rheaclusters.store.get(key);
@@ -112,7 +112,8 @@ async function start(deps: Deps, writer: Writer, object: RheaBackupObject, podNa
   if (spec.backup === undefined) return blocked("has no spec.backup");
   if (spec.suspend === true) return blocked("is suspended");
   const gate = gateOf(spec, conditions);
-  if (gate !== "open") return blocked(followsBackups(gate) ? ON_STANDBY : "is being restored");
+  if (followsBackups(gate)) return blocked("is not the primary: the backup is taken after its promotion", true);
+  if (gate !== "open") return blocked("is being restored");
   if (!conditions.some(({ type, status }) => type === "Available" && status === "True"))
     return blocked("is not Available");
   const objects = gatherObjects(key, cluster, deps.caches, deps.settings);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { RheaError } from "@rhea/common";
 import type { Action } from "../../../plan/index.js";
 import { reportFailure } from "./execute-actions.js";
 
@@ -11,7 +12,9 @@ describe("a repair that PD refuses", () => {
   ] as const) {
     it(`${isWaiting ? "waits" : "is blocked"} with "${why}"`, () => {
       const outcome = isWaiting ? "waits to be replaced" : "is not replaced: OPERATION_REFUSED";
-      assert.deepEqual(reportFailure(action, { code: "OPERATION_REFUSED", message: `region 5 (8,4): ${why}` }), {
+      const details = isWaiting ? { retryAfterMs: 1_000 } : {};
+      const refusal = new RheaError("OPERATION_REFUSED", `region 5 (8,4): ${why}`, { details });
+      assert.deepEqual(reportFailure(action, refusal), {
         object: "region 5",
         reason: `the peer on demo-store-1 ${outcome}: ${why}`,
         isWaiting,

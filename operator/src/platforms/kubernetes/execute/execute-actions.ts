@@ -1,4 +1,3 @@
-import { isTransientRefusal } from "@rhea/proto";
 import { RheaError } from "@rhea/common";
 import { describeStep, isStart, mergeRegions, type Action, type Blocked } from "../../../plan/index.js";
 import { isPdAction } from "../../pd-actions.js";
@@ -34,7 +33,8 @@ export async function executeActions(
       await execute(context, action);
       done.push(action);
     } catch (thrown) {
-      const { code, message } = RheaError.from(thrown);
+      const error = RheaError.from(thrown);
+      const { code, message } = error;
       if (abortsReconcile(thrown)) throw thrown;
       isPdUnreachable ||= isPdAction(action) && (code === "DEADLINE_EXCEEDED" || code === "UNAVAILABLE");
       const what = describeStep(action);
@@ -43,7 +43,7 @@ export async function executeActions(
       if (isRefused) rememberRefusal(context, action.name, message);
       // The spec does not ask for a member that only improves the spread, and the plan withdraws it.
       const isRefusedWrite = isRefused && action.placement?.isOptional !== true;
-      const blocked = { ...reportFailure(action, { code, message }), isRefusedWrite };
+      const blocked = { ...reportFailure(action, error), isRefusedWrite };
       failed.push(blocked);
       if (blocked.isWaiting !== true && reconcilerState.failures.get(what) !== message)
         deps.logger.log("warn", "action failed", { cluster: objects.key, action: what, code, error: message });
@@ -55,9 +55,9 @@ export async function executeActions(
 }
 
 /** The plan reports an outage of PD, so a single call that misses PD only waits. */
-export function reportFailure(action: Action, { code, message }: Pick<RheaError, "code" | "message">): Blocked {
+export function reportFailure(action: Action, { code, message, details }: RheaError): Blocked {
   const object = objectOf(action);
-  const isWaiting = isPdAction(action) && (TRANSIENT_CODES.includes(code) || isTransientRefusal(message));
+  const isWaiting = isPdAction(action) && (TRANSIENT_CODES.includes(code) || details.retryAfterMs !== undefined);
   if (action.kind !== "replacePeer")
     return { object, reason: `${describeStep(action)} failed: ${code}: ${message}`, isWaiting };
   const why = message.replace(/^region \d+( \([\d,]+\))?: /, "");

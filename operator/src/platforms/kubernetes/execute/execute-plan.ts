@@ -1,5 +1,6 @@
 /** The phase of a reconcile that writes. write-order.test.ts checks the order that protects volumes. */
 import { isRoleSettled } from "../../../backup/index.js";
+import { isNamespaceTerminating } from "../../../kube/index.js";
 import { isStart, type Blocked } from "../../../plan/index.js";
 import { tlsSecretName } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
@@ -27,7 +28,6 @@ import { syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
-import { isNamespaceTerminating } from "./writer.js";
 
 /** What the status reports besides the plan. */
 export interface Outcome {

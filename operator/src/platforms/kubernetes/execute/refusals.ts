@@ -1,6 +1,7 @@
 /** Tracks the writes that the API server refuses, for the planner and for the Stalled condition. */
 import type { RheaError } from "@rhea/common";
 import type { BlockedStatus } from "../../../api/index.js";
+import { isQuotaRefusal } from "../../../kube/index.js";
 import { ROLLOUT_FAILED, needsUser, summarize, type Blocked, type Plan } from "../../../plan/index.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { Times } from "../times.js";
@@ -12,10 +13,6 @@ const STALLED_AFTER_MS = 15_000;
 /** Whether an error says that the object is not acceptable, as opposed to a failure of the request. */
 export function isRejection({ code }: Pick<RheaError, "code">): boolean {
   return code === "INVALID_CONFIG" || code === "KUBE_INVALID" || code === "KUBE_FORBIDDEN";
-}
-
-export function isQuotaRefusal(message: string): boolean {
-  return message.includes("exceeded quota");
 }
 
 /** Reports a write that failed with `code`. OPERATION_REFUSED means that a foreign object has the name. */

@@ -3,7 +3,13 @@
  * recorded there until the caches reflect it.
  */
 import { RheaError } from "@rhea/common";
-import { keyOf, type CallOptions, type KubeObject, type Resource } from "../../../kube/index.js";
+import {
+  keyOf,
+  isNamespaceTerminating,
+  type CallOptions,
+  type KubeObject,
+  type Resource,
+} from "../../../kube/index.js";
 import type { Blocked } from "../../../plan/index.js";
 import { hasSameUserKeys, metadataPatch } from "../../../specs/index.js";
 import { isForeign, isForeignClaim } from "../observe/cluster-objects.js";
@@ -189,10 +195,4 @@ export async function attempt(object: string, write: () => Promise<unknown>): Pr
 /** Whether further writes are pointless: leadership is lost, or the namespace is terminating. */
 export function abortsReconcile(thrown: unknown): boolean {
   return RheaError.from(thrown).code === "CANCELLED" || isNamespaceTerminating(thrown);
-}
-
-/** In a namespace that is being deleted nothing can be made any more. */
-export function isNamespaceTerminating(thrown: unknown): boolean {
-  const { code, message } = RheaError.from(thrown);
-  return code === "KUBE_FORBIDDEN" && message.includes("is being terminated");
 }

@@ -7,13 +7,20 @@
 import { RheaError } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf } from "../../../api/index.js";
 import { gateOf } from "../../../backup/index.js";
-import { RESOURCES, keyOf, objectKey, type KubeObject, type Resource } from "../../../kube/index.js";
+import {
+  RESOURCES,
+  keyOf,
+  objectKey,
+  isNamespaceTerminating,
+  type KubeObject,
+  type Resource,
+} from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import { gatherObjects, type ClusterObjects } from "../observe/cluster-objects.js";
 import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from "../deps.js";
 import { describeError, targetOf } from "../observe/pd-connection.js";
-import { Writer, abortsReconcile, isNamespaceTerminating } from "../execute/writer.js";
+import { Writer, abortsReconcile } from "../execute/writer.js";
 import { objectsInForce } from "../users/spec-in-force.js";
 import { withAllowance, type Turns } from "./allowance.js";
 import type { Connections } from "./connections.js";

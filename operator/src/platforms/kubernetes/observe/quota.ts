@@ -1,5 +1,5 @@
 import { quantityValue } from "@rhea/resources";
-import type { Pod } from "../../../kube/index.js";
+import { quotaAmounts, type Pod } from "../../../kube/index.js";
 
 /**
  * Whether an error is a ResourceQuota's refusal of a pod that will fit once `old` is deleted. A dry run counts both
@@ -7,9 +7,8 @@ import type { Pod } from "../../../kube/index.js";
  * other message gives false.
  */
 export function fitsQuotaWithout(old: Pod, message: string): boolean {
-  const match = /exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)$/.exec(message);
-  if (match === null) return false;
-  const [requested, used, limited] = [amountsOf(match[1]), amountsOf(match[2]), amountsOf(match[3])];
+  const [requested, used, limited] = quotaAmounts(message)?.map(amountsOf) ?? [];
+  if (requested === undefined || used === undefined || limited === undefined) return false;
   return [...requested].every(
     ([name, amount]) => (used.get(name) ?? 0) - usageOf(old, name) + amount <= (limited.get(name) ?? 0),
   );
@@ -20,7 +19,7 @@ function milli(quantity = "0"): number {
   return Math.round(quantityValue(quantity) * 1000);
 }
 
-function amountsOf(list = ""): ReadonlyMap<string, number> {
+function amountsOf(list: string): ReadonlyMap<string, number> {
   const pairs = list.split(",").map((pair) => pair.split("="));
   return new Map(pairs.map(([name = "", quantity]) => [name, milli(quantity)]));
 }

@@ -1,6 +1,6 @@
 /** Tries changed pod settings in a dry run, so that no pod is deleted for a successor that would be rejected. */
 import { RheaError } from "@rhea/common";
-import { RESOURCES, rheaContainer, type Pod } from "../../../kube/index.js";
+import { RESOURCES, rheaContainer, isQuotaRefusal, type Pod } from "../../../kube/index.js";
 import { mustChangeNode, type Blocked, type Observed } from "../../../plan/index.js";
 import {
   POD_SETTINGS_ANNOTATION,
@@ -16,7 +16,7 @@ import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
 import { hasLogVolume } from "./member-volumes.js";
 import { fitsQuotaWithout } from "./quota.js";
-import { failedWrite, isQuotaRefusal, isRejection } from "../execute/refusals.js";
+import { failedWrite, isRejection } from "../execute/refusals.js";
 import { imageForPods } from "./cluster-image.js";
 
 const TIMEOUT_MS = 5_000;

@@ -13,11 +13,11 @@ import {
   type RheaUserStatus,
 } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
-import { RESOURCES, keyOf, type Secret } from "../../../kube/index.js";
+import { RESOURCES, keyOf, isNamespaceTerminating, type Secret } from "../../../kube/index.js";
 import { MANAGED_BY, MANAGER, metadataPatch, withUserMetadata } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import type { Caches, PlatformDeps } from "../deps.js";
-import { Writer, abortsReconcile, isNamespaceTerminating } from "../execute/writer.js";
+import { Writer, abortsReconcile } from "../execute/writer.js";
 import { liveCluster } from "../observe/cluster-objects.js";
 import { describeError } from "../observe/pd-connection.js";
 import { healthStatus, type Health } from "../status/kstatus.js";

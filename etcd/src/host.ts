@@ -18,18 +18,16 @@ export interface RowIterator {
 /** `high` is for apply. */
 export type PrefetchPriority = "high" | "normal";
 
-/** Rows that were prefetched for one reader. Its keys and values are in the store's own format. */
-export type LoadedRows = Map<string, Buffer>;
+/** Gives a row of {@link Rows.load} by its position. Undefined: get it as usual. Throws CORRUPTION. */
+export type LoadedRows = (at: number) => Buffer | undefined;
 
 /** One keyspace's ordered map on one store. Reads throw CORRUPTION. */
 export interface Rows {
-  /** Looks in `loaded` first. */
-  get(key: string, loaded?: LoadedRows): Buffer | undefined;
-  /**
-   * Loads rows without blocking, so that `get` waits for no disk. Returns undefined if all are cached. With `into`,
-   * they go there instead of into the store's cache, and do not follow later writes.
-   */
-  prefetch?(keys: readonly string[], priority: PrefetchPriority, into?: LoadedRows): Promise<void> | undefined;
+  get(key: string): Buffer | undefined;
+  /** Loads rows without blocking, so that `get` waits for no disk. Returns undefined if all are cached. */
+  prefetch?(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined;
+  /** Loads rows for one reader, and not into the store's cache. They do not follow later writes. */
+  load?(keys: readonly string[]): Promise<LoadedRows>;
   /**
    * Only while an entry is applied. `get` shows the write at once, a scan once the entry is published. Undefined
    * deletes.

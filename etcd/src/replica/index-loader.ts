@@ -5,7 +5,7 @@
 import { RheaError, toLatin1, type Logger } from "@rhea/common";
 import type { QueueName, Tenant } from "@rhea/common/admission";
 import { KeyspaceState as Phase } from "@rhea/proto";
-import type { Group, Host, LoadedRows, Row, RowIterator, RowRange } from "../host.js";
+import type { Group, Host, Row, RowIterator, RowRange } from "../host.js";
 import { obsoleteCount, type History, type Version } from "../state/key-index.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
 import { ROW, versionKey } from "../state/rows.js";
@@ -161,10 +161,10 @@ export class IndexLoader {
       }
     }
     for (const batch of prefetchBatches(uncertain)) {
-      const loaded: LoadedRows = new Map();
-      await state.prefetcher.load(batch, "normal", loaded);
+      const loaded = await state.prefetcher.hold(batch);
       this.#replica.requireOpen();
-      for (const version of batch) version.isSwept = group.rows.get(versionKey(version), loaded) === undefined;
+      for (const [at, version] of batch.entries())
+        version.isSwept = (loaded?.(at) ?? group.rows.get(versionKey(version))) === undefined;
     }
   }
 

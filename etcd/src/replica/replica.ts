@@ -8,7 +8,7 @@ import { WriteWindow, type QueueName, type Tenant } from "@rhea/common/admission
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
-import type { Committed, Group, Host, LoadedRows, Row, RowIterator } from "../host.js";
+import type { Committed, Group, Host, Row, RowIterator } from "../host.js";
 import { ReplicaStats } from "../metrics/replica-stats.js";
 import { Backlog } from "../replies/backlog.js";
 import type { Outbox } from "../replies/outbox.js";
@@ -16,6 +16,7 @@ import { Reply } from "../replies/reply.js";
 import { applyCommand, prefetchCommand } from "../state/commands.js";
 import type { Version } from "../state/key-index.js";
 import { KeyspaceState } from "../state/keyspace-state.js";
+import type { VersionPrefetcher } from "../state/version-prefetcher.js";
 import { Authorizer, requireAccess } from "../state/authorizer.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { Bookmarks } from "../watch/bookmarks.js";
@@ -161,13 +162,13 @@ export class Replica implements WatchedReplica {
     return requiresLeader && this.isServing && this.health.isLeaderless && !this.health.isIsolated;
   }
 
-  readonly read = (version: Version, loaded?: LoadedRows): Uint8Array => {
+  readonly read = (version: Version, loaded?: Uint8Array): Uint8Array => {
     this.group.noteRead(version.size);
     return this.state.read(version, loaded);
   };
 
-  prefetch(batch: readonly Version[], into?: LoadedRows): Promise<void> | undefined {
-    return this.state.prefetcher.load(batch, "normal", into);
+  get prefetcher(): VersionPrefetcher {
+    return this.state.prefetcher;
   }
 
   /** Encodes etcd's ResponseHeader: cluster ID (the keyspace's), member ID (the store's), revision and raft term. */

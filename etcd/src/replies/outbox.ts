@@ -9,11 +9,10 @@
 import type { TransientSet } from "@rhea/common";
 import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
-import type { LoadedRows } from "../host.js";
 import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import { laterQueue } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
-import { prefetchBatches } from "../state/version-prefetcher.js";
+import { prefetchBatches, type VersionPrefetcher } from "../state/version-prefetcher.js";
 import { ERRORS } from "../status.js";
 import { unpooled } from "../unpooled.js";
 import type { Backlog, QueuedCall } from "./backlog.js";
@@ -50,8 +49,8 @@ export interface Sender {
   readonly backlog: Backlog;
   /** The replica's open calls. */
   readonly calls: TransientSet<Outbox>;
-  readonly read: (version: Version, loaded?: LoadedRows) => Uint8Array;
-  prefetch(batch: readonly Version[], into?: LoadedRows): Promise<void> | undefined;
+  readonly read: (version: Version, loaded?: Uint8Array) => Uint8Array;
+  readonly prefetcher: VersionPrefetcher;
   readonly leaderStoreId: number;
   /** Converts a thrown error to the status that the client receives. */
   statusOf(error: unknown): Status;
@@ -235,7 +234,7 @@ export class Outbox implements QueuedCall {
     const usesPrefetch = reader !== undefined && sending.unreadRows > 0 && sending.preloaded === undefined;
     if (usesPrefetch && this.#prefetchedRows <= 0) this.#prefetch(sending, reader);
     if (this.#loading !== undefined) return;
-    const maxBytes = sending.readAhead?.current?.rows && LONG.chunkBytes;
+    const maxBytes = sending.readAhead?.isHolding === true ? LONG.chunkBytes : undefined;
     const chunk = reader?.next(usesPrefetch ? this.#prefetchedRows : Infinity, maxBytes);
     if (chunk !== undefined) this.#isBlocked = !this.call.write(chunk);
     this.#hasProgressed = true;
@@ -247,15 +246,15 @@ export class Outbox implements QueuedCall {
   }
 
   #prefetch({ readAhead }: Sending, reader: ReplyReader): void {
-    const { versionCount, loading } = readAhead?.advance() ?? this.#prefetchQueued(reader);
-    this.#prefetchedRows = versionCount;
+    const { versions, loading } = readAhead?.advance() ?? this.#prefetchQueued(reader);
+    this.#prefetchedRows = versions.length;
     this.#loading = loading;
     void loading?.then(() => this.#loading === loading && this.#resume());
   }
 
-  #prefetchQueued(reader: ReplyReader): Pick<Batch, "versionCount" | "loading"> {
+  #prefetchQueued(reader: ReplyReader): Pick<Batch, "versions" | "loading"> {
     const [versions = []] = prefetchBatches(this.#unreadVersions(reader));
-    return { versionCount: versions.length, loading: this.#sender.prefetch(versions) };
+    return { versions, loading: this.#sender.prefetcher.load(versions) };
   }
 
   #readAheadOf(reply: Reply, sending: Sending): ReadAhead {
@@ -265,7 +264,7 @@ export class Outbox implements QueuedCall {
       this.#weight += weight;
     };
     return new ReadAhead(reply.versions(), {
-      prefetch: (versions, into) => this.#sender.prefetch(versions, into),
+      prefetcher: this.#sender.prefetcher,
       reserve: (weight) => {
         const isReserved = backlog.canSpare(weight) && backlog.add(this, weight);
         if (isReserved) count(weight);
@@ -302,7 +301,7 @@ export class Outbox implements QueuedCall {
     const read = (version: Version): Uint8Array => {
       sending.unreadRows--;
       this.#prefetchedRows--;
-      return sending.preloaded?.get(version) ?? this.#sender.read(version, sending.readAhead?.current?.rows);
+      return sending.preloaded?.get(version) ?? this.#sender.read(version, sending.readAhead?.take(version));
     };
     sending.unreadRows = sent?.versionCount ?? 0;
     sending.reader = sent && new ReplyReader(sent, read);

@@ -4,23 +4,22 @@
  */
 import type { LoadedRows } from "../host.js";
 import type { Version } from "../state/key-index.js";
-import { prefetchBatches, weightOfRows } from "../state/version-prefetcher.js";
+import { prefetchBatches, weightOfRows, type VersionPrefetcher } from "../state/version-prefetcher.js";
 
 /** No further batch is begun while this much is held. */
 const MAX_WEIGHT = 1 << 20;
 
 export interface Batch {
-  readonly versionCount: number;
-  /** Undefined if memory was short, so that the rows go through the store's cache. */
-  readonly rows: LoadedRows | undefined;
-  /** Its reserved memory. */
+  readonly versions: readonly Version[];
+  /** Its reserved memory. 0 if memory was short, so that the rows go through the store's cache. */
   readonly weight: number;
+  rows?: LoadedRows | undefined;
   /** Undefined once the rows are loaded. */
-  loading: Promise<void> | undefined;
+  loading?: Promise<void> | undefined;
 }
 
 interface Dependencies {
-  prefetch(batch: readonly Version[], into?: LoadedRows): Promise<void> | undefined;
+  readonly prefetcher: VersionPrefetcher;
   /** Returns false if the memory cannot be spared. */
   reserve(weight: number): boolean;
   release(weight: number): void;
@@ -34,6 +33,8 @@ export class ReadAhead {
   /** The first is being sent. */
   readonly #begun: Batch[] = [];
   #weight = 0;
+  /** How many rows of the first batch were taken. */
+  #taken = 0;
 
   constructor(versions: Iterable<Version>, deps: Dependencies) {
     this.#deps = deps;
@@ -41,14 +42,21 @@ export class ReadAhead {
     this.#upcoming = this.#source.next().value ?? undefined;
   }
 
-  /** The batch that is being sent. */
-  get current(): Batch | undefined {
-    return this.#begun[0];
+  /** Whether the batch that is being sent has reserved memory. */
+  get isHolding(): boolean {
+    return (this.#begun[0]?.weight ?? 0) > 0;
+  }
+
+  /** The row of the next version to send, if it is held. Throws CORRUPTION. */
+  take(version: Version): Uint8Array | undefined {
+    const batch = this.#begun[0];
+    return batch?.versions[this.#taken] === version ? batch.rows?.(this.#taken++) : undefined;
   }
 
   /** Releases the current batch, and returns the next; undefined after the last. */
   advance(): Batch | undefined {
     const sentWeight = this.#begun.shift()?.weight ?? 0;
+    this.#taken = 0;
     this.#weight -= sentWeight;
     this.#deps.release(sentWeight);
     while (this.#upcoming !== undefined && this.#weight < MAX_WEIGHT) {
@@ -57,13 +65,15 @@ export class ReadAhead {
       if (isHeld || this.#begun.length === 0) this.#begin(this.#upcoming, isHeld ? weight : 0);
       if (!isHeld) break;
     }
-    return this.current;
+    return this.#begun[0];
   }
 
   #begin(versions: readonly Version[], weight: number): void {
-    const rows: LoadedRows | undefined = weight > 0 ? new Map() : undefined;
-    const batch: Batch = { versionCount: versions.length, rows, weight, loading: this.#deps.prefetch(versions, rows) };
-    void batch.loading?.then(() => (batch.loading = undefined));
+    const batch: Batch = { versions, weight };
+    const { prefetcher } = this.#deps;
+    const loading =
+      weight > 0 ? prefetcher.hold(versions)?.then((rows) => void (batch.rows = rows)) : prefetcher.load(versions);
+    batch.loading = loading?.then(() => void (batch.loading = undefined));
     this.#begun.push(batch);
     this.#weight += weight;
     this.#upcoming = this.#source.next().value ?? undefined;

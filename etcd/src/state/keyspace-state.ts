@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { rulesAt, KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, toBytes } from "@rhea/proto";
 import { KeyValue, type KeyValueInit } from "@rhea/proto/etcd";
-import type { LoadedRows, Row, Rows } from "../host.js";
+import type { Row, Rows } from "../host.js";
 import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
 import { AuthStore } from "./auth-store.js";
@@ -211,9 +211,9 @@ export class KeyspaceState {
    * A version's encoded KeyValue. It may block on the disk unless the version was prefetched. Throws
    * `compactedDuringRead` for one that is gone, and CORRUPTION.
    */
-  read(version: Version, loaded?: LoadedRows): Uint8Array {
+  read(version: Version, loaded?: Uint8Array): Uint8Array {
     if (version.isSwept) throw ERRORS.compactedDuringRead;
-    const row = this.#recentRows.get(version) ?? this.#rows.get(versionKey(version), loaded);
+    const row = loaded ?? this.#recentRows.get(version) ?? this.#rows.get(versionKey(version));
     if (row?.length === version.size) return row;
     const what = `the row of revision ${version.revision}.${version.sub} is ${row === undefined ? "missing" : "another"}`;
     throw new RheaError("CORRUPTION", `a keyspace's index and rows differ: ${what}; this peer must be replaced`);

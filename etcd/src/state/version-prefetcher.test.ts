@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CompareTarget } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
-import type { LoadedRows, PrefetchPriority, Rows } from "../host.js";
+import type { PrefetchPriority, Rows } from "../host.js";
 import type { Ask } from "../testing/api.js";
 import { eventsOf } from "../testing/caller.js";
 import { Rounds } from "../testing/rounds.js";
@@ -15,21 +15,22 @@ class ColdDisk {
 
   constructor(rows: Rows, stored: ReadonlyMap<string, Buffer>) {
     const [cold, cached, get] = [new Set(stored.keys()), new Set<string>(), rows.get.bind(rows)];
-    rows.get = (key, loaded) => loaded?.get(key) ?? ((this.blockingReads += Number(cold.delete(key))), get(key));
-    const load = async (keys: readonly string[], priority: PrefetchPriority, into?: LoadedRows) => {
-      await new Promise<void>((finish) => this.held.push({ keys, priority, finish }));
+    rows.get = (key) => ((this.blockingReads += Number(cold.delete(key))), get(key));
+    const hold = (keys: readonly string[], priority: PrefetchPriority) =>
+      new Promise<void>((finish) => this.held.push({ keys, priority, finish }));
+    const prefetch = async (keys: readonly string[], priority: PrefetchPriority) => {
+      await hold(keys, priority);
       for (const key of keys) {
-        const row = get(key);
-        if (into !== undefined) {
-          if (row !== undefined) into.set(key, row);
-          continue;
-        }
         cold.delete(key);
-        if ((row?.length ?? 0) <= 16 << 10) cached.add(key);
+        if ((get(key)?.length ?? 0) <= 16 << 10) cached.add(key);
       }
     };
-    rows.prefetch = (keys, priority, into) =>
-      keys.every((key) => cached.has(key)) ? undefined : load(keys, priority, into);
+    rows.prefetch = (keys, priority) => (keys.every((key) => cached.has(key)) ? undefined : prefetch(keys, priority));
+    rows.load = async (keys) => {
+      await hold(keys, "normal");
+      const loaded = keys.map((key) => get(key));
+      return (at) => loaded[at];
+    };
   }
 }
 

@@ -34,30 +34,41 @@ export function* prefetchBatches(versions: Iterable<Version>): Generator<Version
 export class VersionPrefetcher {
   /** Called with the number of rows of each prefetch that needs a thread. */
   onLoad: (rowCount: number) => void = () => undefined;
-  readonly #rows: Pick<Rows, "prefetch">;
+  readonly #rows: Pick<Rows, "prefetch" | "load">;
   readonly #loadingWeight = { high: 0, normal: 0 };
   /** The lowest revisions that were written in the current and the previous period. */
   #current = Infinity;
   #previous = Infinity;
   #periodEndMs = 0;
 
-  constructor(rows: Pick<Rows, "prefetch">) {
+  constructor(rows: Pick<Rows, "prefetch" | "load">) {
     this.#rows = rows;
   }
 
   /** Takes one of {@link prefetchBatches}. Returns undefined if there is nothing to wait for, and never rejects. */
-  load(batch: readonly Version[], priority: PrefetchPriority = "normal", into?: LoadedRows): Promise<void> | undefined {
-    if (this.#loadingWeight[priority] >= MAX_LOADING_WEIGHT) return undefined;
-    const cold = batch.filter((version) => !version.isSwept && !this.#isRecent(version));
-    const loading = cold.length === 0 ? undefined : this.#rows.prefetch?.(cold.map(versionKey), priority, into);
+  load(batch: readonly Version[], priority: PrefetchPriority = "normal"): Promise<void> | undefined {
+    const cold = batch.filter((version) => this.#isCold(version));
+    return this.#track(cold, priority, () => this.#rows.prefetch?.(cold.map(versionKey), priority));
+  }
+
+  /** Like `load`, but gives the rows in the order of the batch, and leaves the store's cache alone. */
+  hold(batch: readonly Version[]): Promise<LoadedRows | undefined> | undefined {
+    if (!batch.some((version) => this.#isCold(version))) return undefined;
+    return this.#track(batch, "normal", () => this.#rows.load?.(batch.map(versionKey)));
+  }
+
+  #track<T>(
+    versions: readonly Version[],
+    priority: PrefetchPriority,
+    begin: () => Promise<T> | undefined,
+  ): Promise<T | undefined> | undefined {
+    const loading = versions.length === 0 || this.#loadingWeight[priority] >= MAX_LOADING_WEIGHT ? undefined : begin();
     if (loading === undefined) return undefined;
-    const weight = weightOfRows(cold);
+    const weight = weightOfRows(versions);
     this.#loadingWeight[priority] += weight;
-    this.onLoad(cold.length);
-    const onLoaded = (): void => {
-      this.#loadingWeight[priority] -= weight;
-    };
-    return loading.then(onLoaded, onLoaded);
+    this.onLoad(versions.length);
+    const onEnd = (result?: T): T | undefined => ((this.#loadingWeight[priority] -= weight), result);
+    return loading.then(onEnd, () => onEnd());
   }
 
   /** A new row is in the store's write buffers or the page cache, even if the row cache lacks it. */
@@ -70,7 +81,7 @@ export class VersionPrefetcher {
     [this.#previous, this.#current, this.#periodEndMs] = [this.#current, Infinity, nowMs + PERIOD_MS];
   }
 
-  #isRecent(version: Version): boolean {
-    return version.revision >= Math.min(this.#current, this.#previous);
+  #isCold({ isSwept, revision }: Version): boolean {
+    return !isSwept && revision < Math.min(this.#current, this.#previous);
   }
 }

@@ -198,8 +198,16 @@ class LevelKv implements KvEngine {
     return value;
   }
 
-  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
-    return this.#prefetcher.prefetch(keys, priority, into);
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    return this.#prefetcher.prefetch(keys, priority);
+  }
+
+  async load(keys: readonly string[]): Promise<(Buffer | undefined)[]> {
+    const cached = keys.map((key) => (this.#writing?.has(key) === true ? undefined : this.#rows.get(key)));
+    const missing = keys.filter((_, at) => cached[at] === undefined);
+    const read = missing.length === 0 ? undefined : await this.#prefetcher.read(missing);
+    let next = 0;
+    return cached.map((row) => (row === undefined ? read?.[next++] : (row ?? undefined)));
   }
 
   noteLargeRow(key: string): void {

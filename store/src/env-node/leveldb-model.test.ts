@@ -225,6 +225,10 @@ class Model {
     const key = this.#random.pick(KEYS);
     const { start: hot } = this.#range({ start: "k100", end: "k110" });
     if (this.#random.chance(0.3)) void this.#engine.prefetch?.([hot, this.#random.pick(KEYS)], "normal");
+    if (isSettled && this.#random.chance(0.1)) {
+      const loaded = await this.#engine.load?.([hot, key, "", hot]);
+      for (const [at, each] of [hot, key, "", hot].entries()) assertValue(each, loaded?.[at], this.#state.get(each));
+    }
     if (isSettled) assertValue(hot, this.#engine.get(hot), this.#state.get(hot));
     if (isSettled) assertValue(key, this.#engine.get(key), this.#state.get(key));
     const pin = this.#pins[this.#random.int(this.#pins.length + 1)];

@@ -18,8 +18,12 @@ describe("the rows of a keyspace's entry", () => {
     overlay.put("published", Buffer.of(1));
     const rows = new EntryRows(overlay);
     for (const key of KEYS) rows.put(key, Buffer.of(1));
-    await rows.prefetch([...KEYS, "published", "stored"], "normal", new Map());
+    await rows.prefetch([...KEYS, "published", "stored"], "normal");
     assert.deepEqual(prefetched, ["stored"]);
+    assert.deepEqual(
+      [...KEYS, "published", "stored"].filter((key) => !rows.isBuffered(key)),
+      ["stored"],
+    );
   });
 
   it("equal a plain map, however many they are, and show only when they are published @slow", async function () {

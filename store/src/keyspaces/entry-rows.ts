@@ -32,10 +32,18 @@ export class EntryRows {
     return this.#packed?.get(key) ?? this.#overlay.get(key);
   }
 
-  /** See `KvEngine.prefetch`. It skips buffered rows, for whose keys the engine may still have older ones. */
-  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
-    const isPublished = (key: string): boolean => !this.#unpacked.has(key) && this.#packed?.has(key) !== true;
-    return this.#overlay.prefetch(this.count === 0 ? keys : keys.filter(isPublished), priority, into);
+  /** See `KvEngine.prefetch`. */
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    return this.#overlay.prefetch(this.count === 0 ? keys : keys.filter((key) => !this.#has(key)), priority);
+  }
+
+  /** Whether the key has a write that the engine may lack. */
+  isBuffered(key: string): boolean {
+    return this.#has(key) || this.#overlay.isBuffered(key);
+  }
+
+  #has(key: string): boolean {
+    return this.count > 0 && (this.#unpacked.has(key) || this.#packed?.has(key) === true);
   }
 
   put(key: string, value: Buffer | undefined): void {

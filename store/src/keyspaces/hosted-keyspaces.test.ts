@@ -101,9 +101,7 @@ describe("a region that holds a keyspace", () => {
     const subject = await open(before);
     const { kv } = subject.internal.context;
     let lastByte = "v";
-    kv.prefetch = async (keys, _priority, into) => {
-      for (const key of keys) into?.set(key, Buffer.concat([kv.get(key)!.subarray(0, -1), bytes(lastByte)]));
-    };
+    kv.load = async (keys) => keys.map((key) => Buffer.concat([kv.get(key)!.subarray(0, -1), bytes(lastByte)]));
     assert.ok((await get(subject)) === `${value}@2`);
     lastByte = "w";
     await assert.rejects(get(subject));

@@ -148,18 +148,28 @@ export class RegionGroup implements Group, Rows {
     this.#region.reportFault(error);
   }
 
-  get(name: string, loaded?: LoadedRows): Buffer | undefined {
+  get(name: string): Buffer | undefined {
     const key = this.#prefix + name;
-    const envelope = loaded?.get(key) ?? this.#pending.get(key);
+    const envelope = this.#pending.get(key);
     return envelope && decodeEnvelope(key, envelope);
   }
 
-  prefetch(names: readonly string[], priority: PrefetchPriority, into?: LoadedRows): Promise<void> | undefined {
+  prefetch(names: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
     return this.#pending.prefetch(
       names.map((name) => this.#prefix + name),
       priority,
-      into,
     );
+  }
+
+  async load(names: readonly string[]): Promise<LoadedRows> {
+    const keys = names.map((name) => this.#prefix + name);
+    // The engine may still have an older row under such a key.
+    const isBuffered = keys.map((key) => this.#pending.isBuffered(key));
+    const envelopes = await this.#region.context.kv.load?.(keys);
+    return (at) => {
+      const envelope = isBuffered[at] === true ? undefined : envelopes?.[at];
+      return envelope && decodeEnvelope(keys[at] ?? "", envelope);
+    };
   }
 
   put(name: string, value: Uint8Array | undefined): void {

@@ -129,11 +129,13 @@ export interface KvEngine {
    * Loads rows without blocking, so that gets soon afterwards, also on snapshots, wait for no disk. Returns undefined
    * if all are cached. It affects only latency: it never rejects, and may stop after a few MiB. An engine that has all
    * rows in memory lacks it.
-   *
-   * With `into`, the rows that it loads go there instead of into the cache, and the caller gets the others as usual.
-   * Nothing updates that map, so use it only for rows that do not change, and ask for few bytes at a time.
    */
-  prefetch?(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined;
+  prefetch?(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined;
+  /**
+   * Like `prefetch`, but gives the rows instead of caching them. They do not follow later writes. Where one is
+   * undefined, the caller gets it as usual. Ask for few bytes at a time, because writes wait for the read.
+   */
+  load?(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]>;
   /** Names a stored row of {@link LARGE_ROW_BYTES} or more after a start, so that few are prefetched at once. */
   noteLargeRow?(key: string): void;
   /** How many more bytes it takes before writes stall; Infinity while its background work keeps up. */

@@ -77,21 +77,23 @@ describe("the prefetcher", () => {
 
   it("gives rows to a reader that holds them itself, and caches only those that others ask for", async () => {
     const { prefetcher, cached, finishAll } = create();
-    const rows = new Map<string, Buffer>();
-    await Promise.all([
-      prefetcher.prefetch(["a", "b"], "normal", rows),
-      prefetcher.prefetch(["a"], "normal"),
-      finishAll(),
-    ]);
-    assert.deepEqual([[...rows.keys()].sort(), [...cached]], [["a", "b"], ["a"]]);
+    const [rows] = await Promise.all([prefetcher.read(["a", "b"]), prefetcher.prefetch(["a"], "normal"), finishAll()]);
+    assert.deepEqual([rows?.length, [...cached]], [2, ["a"]]);
   });
 
-  it("loads a batch of such a reader in one read, and lets a short request pass a longer batch", async () => {
+  it("loads each batch of such a reader in one read, in the order of the requests", async () => {
     const { prefetcher, reads, finishAll } = create();
-    const rows = new Map<string, Buffer>();
-    const batches = [50, 150].map((count) => prefetcher.prefetch(keysOf(count), "normal", rows)!);
-    await Promise.all([...batches, prefetcher.prefetch(["short"], "normal"), finishAll()]);
-    assert.deepEqual([reads.map(({ keys }) => keys.length), rows.size], [[50, 64, 1, 64, 22], 150]);
+    const [first, short, last] = [keysOf(50), ["short"], keysOf(150)];
+    await Promise.all([
+      prefetcher.read(first),
+      prefetcher.prefetch(short, "normal"),
+      prefetcher.read(last),
+      finishAll(),
+    ]);
+    assert.deepEqual(
+      reads.map(({ keys }) => keys),
+      [first, short, last],
+    );
   });
 
   it("caches nothing of a read that fails", async () => {

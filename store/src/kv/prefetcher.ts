@@ -17,8 +17,6 @@ export interface PrefetcherOptions {
 
 /** Keys per read. More save thread switches, and fewer use the disk's parallelism. */
 const READ_KEYS = { min: 8, max: 32 } as const;
-/** For a reader that holds its rows, and has several requests at once. The engine's writes wait for a read. */
-const OWN_READ_KEYS = 64;
 /** A request ends early after this many bytes. Its caller reads no more at once, and the cache could not keep them. */
 const REQUEST_BYTES = 4 << 20;
 /** The block and page caches are assumed to hold this much of the newest rows that the row cache cannot keep. */
@@ -27,17 +25,18 @@ const RECENT_BYTES = 16 << 20;
 interface Request {
   /** The keys that no read has taken yet, in reverse order. */
   readonly keys: string[];
-  /** Takes the loaded rows in place of the cache. Such a request has reads of its own. */
-  readonly into: Map<string, Buffer> | undefined;
   readonly resolve: () => void;
   loadingKeys: number;
   loadedBytes: number;
 }
 
+/** Starts a read whose rows bypass the cache. */
+type OwnRead = () => void;
+
 export class Prefetcher {
   readonly #options: PrefetcherOptions;
   /** Requests take turns key by key, or read by read, so a long one delays a short one little. */
-  readonly #queues = { high: new Queue<Request>(), normal: new Queue<Request>() };
+  readonly #queues = { high: new Queue<Request>(), normal: new Queue<Request | OwnRead>() };
   /** Invariant: no write of such a key has ended since its read began. */
   readonly #loading = new Map<string, readonly string[]>();
   /** A read holds all its values in memory, so it takes at most one of these keys. */
@@ -54,14 +53,21 @@ export class Prefetcher {
   }
 
   /** See `KvEngine.prefetch`. */
-  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
     const missing = keys.filter((key) => !this.#isCached(key));
     if (missing.length === 0) return undefined;
     this.#queuedKeys += missing.length;
-    if (!this.#isScheduled) void Promise.resolve().then(() => this.#startReads());
-    this.#isScheduled = true;
+    this.#schedule();
     return new Promise((resolve) => {
-      this.#queues[priority].push({ keys: missing.reverse(), into, resolve, loadingKeys: 0, loadedBytes: 0 });
+      this.#queues[priority].push({ keys: missing.reverse(), resolve, loadingKeys: 0, loadedBytes: 0 });
+    });
+  }
+
+  /** Reads the keys at once and at normal priority, and caches nothing. Undefined if the read fails. */
+  read(keys: readonly string[]): Promise<readonly (Buffer | undefined)[] | undefined> {
+    this.#schedule();
+    return new Promise((resolve) => {
+      this.#queues.normal.push(() => resolve(this.#valuesOf(keys).finally(() => this.#startReads())));
     });
   }
 
@@ -92,6 +98,11 @@ export class Prefetcher {
     }
   }
 
+  #schedule(): void {
+    if (!this.#isScheduled) void Promise.resolve().then(() => this.#startReads());
+    this.#isScheduled = true;
+  }
+
   #startReads(): void {
     const { high, normal } = this.#queues;
     const { concurrency } = this.#options;
@@ -101,15 +112,13 @@ export class Prefetcher {
     while (normal.length > 0 && this.#reads < concurrency) this.#startRead(normal, maxKeys);
   }
 
-  #startRead(queue: Queue<Request>, maxKeys: number): void {
+  #startRead(queue: Queue<Request | OwnRead>, maxKeys: number): void {
     const keys: string[] = [];
     const requests: Request[] = [];
     for (let request = queue.first; request !== undefined; request = queue.first) {
-      if (request.into !== undefined) {
-        if (keys.length === 0) void this.#readInto(request.into, request, queue);
-        break;
-      }
+      if (typeof request === "function" && keys.length > 0) break;
       queue.shift();
+      if (typeof request === "function") return request();
       const key = request.keys.pop() ?? "";
       this.#queuedKeys--;
       if (request.keys.length > 0) queue.push(request);
@@ -123,20 +132,6 @@ export class Prefetcher {
       if (keys.push(key) >= maxKeys || this.#largeRows.has(key)) break;
     }
     if (keys.length > 0) void this.#read(keys, requests);
-  }
-
-  /** `request` is the first of `queue`. Its caller has limited its bytes. */
-  async #readInto(into: Map<string, Buffer>, request: Request, queue: Queue<Request>): Promise<void> {
-    const keys = request.keys.splice(-OWN_READ_KEYS);
-    queue.shift();
-    if (request.keys.length > 0) queue.push(request);
-    this.#queuedKeys -= keys.length;
-    request.loadingKeys += keys.length;
-    const values = await this.#valuesOf(keys);
-    values?.forEach((value, at) => value && into.set(keys[at] ?? "", value));
-    request.loadingKeys -= keys.length;
-    resolveIfDone(request);
-    this.#startReads();
   }
 
   /** Undefined if the read fails. The get that follows meets the error again, and reports it for the right key. */

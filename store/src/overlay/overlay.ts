@@ -175,10 +175,16 @@ export class Overlay {
   }
 
   /** See {@link KvEngine.prefetch}. */
-  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
-    const isInEngine = (key: string): boolean =>
-      !this.#current.has(key) && !this.#sealed.some((layer) => layer.has(key));
-    return this.#kv.prefetch?.(keys.filter(isInEngine), priority, into);
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    return this.#kv.prefetch?.(
+      keys.filter((key) => !this.isBuffered(key)),
+      priority,
+    );
+  }
+
+  /** Whether the key has a write that the engine may lack. */
+  isBuffered(key: string): boolean {
+    return this.#current.has(key) || this.#sealed.some((layer) => layer.has(key));
   }
 
   /**

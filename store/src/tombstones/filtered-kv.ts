@@ -59,8 +59,13 @@ export class FilteredKv implements KvEngine {
     return getVisible(this.unfiltered, this.tombstones, key);
   }
 
-  prefetch(keys: readonly string[], priority: PrefetchPriority, into?: Map<string, Buffer>): Promise<void> | undefined {
-    return this.unfiltered.prefetch?.(keys, priority, into);
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    return this.unfiltered.prefetch?.(keys, priority);
+  }
+
+  /** Only for keys that no range tombstone can cover, as those of keyspaces. */
+  load(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]> {
+    return this.unfiltered.load?.(keys) ?? Promise.resolve([]);
   }
 
   noteLargeRow(key: string): void {

@@ -9,7 +9,7 @@
 import type { BatchOperation, ChainedBatch } from "classic-level";
 import { asBuffer, fromLatin1 } from "@rhea/common";
 import type { KvBatch } from "../../kv/engine.js";
-import type { Level } from "./iterator.js";
+import type { Level } from "./binding.js";
 import { scratchKey } from "./scratch-key.js";
 
 /** Copying either amount takes about 10 ms. */

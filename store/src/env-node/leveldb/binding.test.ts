@@ -59,6 +59,7 @@ describe("LevelDB's binding", () => {
     const reads: Record<string, () => unknown> = {
       "a get": () => engine.get("key/1200"),
       "a prefetch": () => engine.prefetch?.(["key/1200"], "normal"),
+      "a load": () => engine.load?.(["key/1000", "key/1200"]),
       "a scan that stops early": () => inSlices(engine.iterate({ start: "key/1199", end: "" }), 2).next(),
       "a reverse scan": () => inSlices(engine.iterate({ start: "", end: "key/1202", reverse: true }), 2).next(),
       "a range deletion": () => engine.clearRange("", ""),

@@ -4,11 +4,13 @@
  */
 import { devNull } from "node:os";
 import { ClassicLevel } from "classic-level";
-import { EMPTY_BYTES, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, fromLatin1, toLatin1 } from "@rhea/common";
 import type { KvEntry } from "../../kv/engine.js";
 
 /** What an iterator's `nextv` returns. A scan without values has none. */
 export type NativeRows = readonly (readonly [key: Buffer, value: Buffer | undefined])[];
+
+export type Level = ClassicLevel<Buffer, Buffer>;
 
 export interface Binding {
   /** Whether a read or a compaction fails at a damaged block. Otherwise they skip or misread it. */
@@ -16,19 +18,47 @@ export interface Binding {
   /** Options for every iterator. */
   readonly iteratorOptions: object;
   readonly entriesOf: (rows: NativeRows) => KvEntry[];
+  /** A value may be a view of all of them. */
+  readonly getMany: (level: Level, keys: readonly string[]) => Promise<(Buffer | undefined)[]>;
 }
 
 const PREBUILT: Binding = {
   verifiesBlocks: false,
   iteratorOptions: {},
   entriesOf: (rows) => rows.map(([key, value = EMPTY_BYTES]) => ({ key: toLatin1(key), value })),
+  getMany: (level, keys) => level.getMany(keys.map(fromLatin1)),
 };
+
+/** With the encodings, abstract-level passes the options on without a copy. */
+const PACKED_GET = { packed: true, keyEncoding: "buffer", valueEncoding: "buffer" };
+/** In place of the length of an absent value. */
+const ABSENT = 0xffff_ffff;
 
 const RHEA_BUILD: Binding = {
   verifiesBlocks: true,
   iteratorOptions: { packed: true },
   entriesOf: ([row]) => unpack(row?.[0] ?? EMPTY_BYTES),
+  getMany: (level, keys) => level.getMany([packKeys(keys)], PACKED_GET).then(([all]) => unpackValues(all)),
 };
+
+/** Repeats `bytes:u32le key`. One write of all keys is much faster than one for each. */
+function packKeys(keys: readonly string[]): Buffer {
+  const packed = fromLatin1(["", ...keys].join("\0\0\0\0"));
+  let at = 0;
+  for (const { length } of keys) at = packed.writeUInt32LE(length, at) + length;
+  return packed;
+}
+
+/** Takes `bytes:u32le value`, repeated. */
+function unpackValues(packed: Buffer = EMPTY_BYTES): (Buffer | undefined)[] {
+  const values: (Buffer | undefined)[] = [];
+  for (let at = 0; at < packed.length;) {
+    const bytes = packed.readUInt32LE(at);
+    at += 4;
+    values.push(bytes === ABSENT ? undefined : packed.subarray(at, (at += bytes)));
+  }
+  return values;
+}
 
 /** A slice repeats `keyBytes:u32le valueBytes:u32le key value`. */
 function unpack(slice: Buffer): KvEntry[] {

@@ -15,10 +15,10 @@ import { ClassicLevel, type DatabaseOptions } from "classic-level";
 import { fromLatin1, type RheaError } from "@rhea/common";
 import type { KvIterator, KvRange, KvView } from "../../kv/engine.js";
 import { DatabaseBatch } from "./batch.js";
-import { loadedBinding, type Binding } from "./binding.js";
+import { loadedBinding, type Binding, type Level } from "./binding.js";
 import { isIoError, openError, readError, writeError } from "./errors.js";
 import { LogTracker, prepareDirectory } from "./files.js";
-import { Iterators, type Level, type LevelSnapshot } from "./iterator.js";
+import { Iterators, type LevelSnapshot } from "./iterator.js";
 import { scratchKey } from "./scratch-key.js";
 
 export type Tuning = Pick<
@@ -40,6 +40,7 @@ const SWITCH_POLL_MS = 2;
 export class Database implements KvView {
   readonly directory: string;
   readonly #level: Level;
+  readonly #binding: Binding;
   readonly #iterators: Iterators;
   readonly #logs: LogTracker;
   readonly #onFault: FaultListener | undefined;
@@ -56,6 +57,7 @@ export class Database implements KvView {
   private constructor(level: Level, binding: Binding, onFault: FaultListener | undefined) {
     this.directory = level.location;
     this.#level = level;
+    this.#binding = binding;
     this.#iterators = new Iterators(level, binding, (error) => this.#failRead(error));
     this.#onFault = onFault;
     this.#logs = new LogTracker(level.location);
@@ -84,7 +86,7 @@ export class Database implements KvView {
 
   /** Reads the state of this moment on another thread. Writes may wait for it, so pass few keys. */
   async getMany(keys: readonly string[]): Promise<(Buffer | undefined)[]> {
-    const values = this.#level.getMany(keys.map(fromLatin1));
+    const values = this.#binding.getMany(this.#level, keys);
     this.#gets.add(values);
     try {
       return await values;

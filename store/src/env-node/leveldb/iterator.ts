@@ -1,11 +1,9 @@
 /** LevelDB iterators that hold no snapshot. */
-import type { ClassicLevel } from "classic-level";
 import { fromLatin1, type RheaError } from "@rhea/common";
 import type { KvIterator, KvRange } from "../../kv/engine.js";
-import type { Binding, NativeRows } from "./binding.js";
+import type { Binding, Level, NativeRows } from "./binding.js";
 import { SCAN_THREADS } from "./threads.js";
 
-export type Level = ClassicLevel<Buffer, Buffer>;
 export type LevelSnapshot = ReturnType<Level["snapshot"]>;
 
 /**

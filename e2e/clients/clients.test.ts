@@ -16,11 +16,13 @@ import { CREDENTIAL_SCENARIOS } from "./scenarios/credentials.js";
 import { HISTORY_SCENARIOS } from "./scenarios/history.js";
 import { KEY_SCENARIOS } from "./scenarios/keys.js";
 import { LEASE_SCENARIOS } from "./scenarios/leases.js";
+import { PAGE_SCENARIOS } from "./scenarios/pages.js";
 import { RETRY_SCENARIOS } from "./scenarios/retries.js";
 import { WATCH_SCENARIOS, changesOf } from "./scenarios/watches.js";
 
 const SCENARIOS = {
   ...KEY_SCENARIOS,
+  ...PAGE_SCENARIOS,
   ...HISTORY_SCENARIOS,
   ...RETRY_SCENARIOS,
   ...WATCH_SCENARIOS,

@@ -37,9 +37,9 @@ func text[T ~string | ~[]byte](data T) string {
 type object = map[string]any
 
 type command struct {
-	ID, Target                                       int
+	ID, Target, Limit                                int
 	Op, Holder, Position                             string
-	Key, Prefix                                      latin1
+	Key, Prefix, Start, End                          latin1
 	Value                                            *latin1
 	Version                                          *rhea.Version
 	TTLMs, TimeoutMs, Count                          int64
@@ -283,7 +283,10 @@ func list(ctx context.Context, c command) (any, error) {
 	if c.KeysOnly {
 		options = append(options, rhea.KeysOnly())
 	}
-	keys := rhea.Prefix(string(c.Prefix))
+	if c.Limit > 0 {
+		options = append(options, rhea.Limit(c.Limit))
+	}
+	keys := rhea.Range{Prefix: string(c.Prefix), Start: string(c.Start), End: string(c.End)}
 	listed := kv.List(ctx, keys, options...)
 	if c.Op == "listAt" {
 		listed = kv.ListAt(ctx, keys, c.At, options...)

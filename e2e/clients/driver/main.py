@@ -36,7 +36,7 @@ def parse(line):
 
     def convert(fields):
         for name, value in list(fields.items()):
-            if name in ("key", "prefix", "value"):
+            if name in ("key", "prefix", "start", "end", "value"):
                 fields[name] = value.encode("latin1")
             elif name in ("gets", "deletes"):
                 fields[name] = [key.encode("latin1") for key in value]
@@ -103,6 +103,7 @@ def call(kv, c):
     key, prefix = c.get("key"), c.get("prefix", "")
     given = options(c, timeout="timeout", ttl="ttl", keep_ttl="keepTtl", if_version="version", if_absent="absent")
     given |= options(c, reverse="reverse", keys_only="keysOnly", previous="previous", position="position")
+    given |= options(c, start="start", end="end", limit="limit")
     given |= options(c, holder="holder", wait="wait", gets="gets", deletes="deletes")
     puts = [Put(put["key"], put["value"], **options(put, ttl="ttl", keep_ttl="keepTtl")) for put in c.get("puts", [])]
     return {

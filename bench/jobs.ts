@@ -1,4 +1,4 @@
-/** `npm run bench -- jobs`: everyday jobs from Go, through the gateway, in turns with etcd's client on etcd. */
+/** `npm run bench -- jobs`: everyday jobs through each client, in turns with an etcd client on etcd. */
 import { execFile } from "node:child_process";
 import { parseArgs, promisify } from "node:util";
 import { runLoad } from "@rhea/cli/load";
@@ -6,14 +6,19 @@ import { connect } from "@rhea/client/env-node";
 import { launchGateway } from "../e2e/harness/gateway.js";
 import { interceptPackets, interceptSyncs } from "./cloud/faults.js";
 import { withGoProgram } from "./etcd/go-program.js";
-import { etcdOf } from "./etcd/subjects.js";
+import { withPythonProgram } from "./etcd/python-program.js";
+import { RHEA, etcdOf } from "./etcd/subjects.js";
 import { median } from "./kv/results.js";
 import { runThenStop, withHandCluster } from "./kv/subject.js";
 import { number, say, sayMachine, wholeNumber } from "./report.js";
 
-/** Each with its number of callers. */
-const JOBS =
-  "put:64,get:64,update:64,txn:64,lock:64,put:1,get:1,update:1,txn:1,lock:1,watch:1,fan-out:1,list:1,node-list:1,put-256k:4,lock-contended:16";
+/** Each with its number of callers, and a prefix unless Rhea's Go client runs it. */
+const JOBS = [
+  "put:64,get:64,update:64,txn:64,lock:64,put:1,get:1,update:1,txn:1,lock:1,watch:1,fan-out:1,list:1,put-256k:4,lock-contended:16",
+  "node-list:1",
+  "keyspace-put:64,keyspace-get:64,keyspace-list:1",
+  "python-put:64,python-get:64,python-txn:64,python-put:1,python-get:1,python-list:1",
+].join();
 /** Writes the keys, and prints no rate. */
 const LOAD = "load:64";
 const CLOUD = { roundTripMs: 1, syncMs: 2 };
@@ -26,12 +31,21 @@ const { values: flags } = parseArgs({
 const [rounds, seconds] = [wholeNumber("rounds", flags.rounds), wholeNumber("seconds", flags.seconds)];
 const cloud = flags.cloud && { setRoundTrip: await interceptPackets("jobs"), delaySyncs: await interceptSyncs("jobs") };
 
+const jobsOf = (prefix: string): string[] =>
+  flags.only.split(",").filter((job) => (/^(node|keyspace|python)-/.exec(job)?.[0] ?? "") === prefix);
+
 /** Runs a job, such as `put:64`, and gives its rate per second. */
 type Runner = (job: string) => Promise<number>;
 
-function goRunner(program: string, client: "etcd" | "rhea", endpoints: string): Runner {
+function runnerOf([program = "", ...args]: readonly string[], client: "etcd" | "rhea", endpoints: string): Runner {
   return async (job) => {
-    const { stdout } = await promisify(execFile)(program, [client, endpoints, ...job.split(":"), String(seconds)]);
+    const { stdout } = await promisify(execFile)(program, [
+      ...args,
+      client,
+      endpoints,
+      ...job.split(":"),
+      `${seconds}`,
+    ]);
     return job === LOAD ? NaN : (JSON.parse(stdout) as { perSec: number }).perSec;
   };
 }
@@ -49,14 +63,19 @@ async function listsFromNode(pd: string, callers: number): Promise<number> {
   return runThenStop(measure, () => kv.close());
 }
 
-async function compare(job: string, etcd: Runner, rhea: Runner): Promise<void> {
+/** Runs the chosen jobs that have this prefix. */
+async function compareAll(prefix: string, etcd: Runner, rhea: Runner): Promise<void> {
+  for (const name of jobsOf(prefix)) await compare(name, name.slice(prefix.length), etcd, rhea);
+}
+
+async function compare(name: string, job: string, etcd: Runner, rhea: Runner): Promise<void> {
   for (const run of [etcd, rhea]) await run(job); // warms up
   const pairs: { readonly theirs: number; readonly ours: number }[] = [];
   while (pairs.length < rounds) pairs.push({ theirs: await etcd(job), ours: await rhea(job) });
   const ratios = pairs.map(({ theirs, ours }) => ours / theirs);
   const [theirs, ours] = [median(pairs.map((pair) => pair.theirs)), median(pairs.map((pair) => pair.ours))];
   const range = `${Math.min(...ratios).toFixed(2)}-${Math.max(...ratios).toFixed(2)}`;
-  say(`${job}: etcd ${number(theirs)}/s, Rhea ${number(ours)}/s, ratio ${median(ratios).toFixed(2)} (${range})`);
+  say(`${name}: etcd ${number(theirs)}/s, Rhea ${number(ours)}/s, ratio ${median(ratios).toFixed(2)} (${range})`);
 }
 
 const delays = cloud ? `, with round trips of ${CLOUD.roundTripMs} ms and syncs of ${CLOUD.syncMs} ms` : "";
@@ -69,17 +88,29 @@ await withGoProgram("./jobs", (program) =>
     const gateway = await launchGateway(pd);
     const run = (): Promise<void> =>
       etcdOf(flags.etcd).use(async ({ endpoints, pids }) => {
-        const [etcd, fromGo] = [goRunner(program, "etcd", endpoints.join()), goRunner(program, "rhea", gateway.url)];
+        const [etcd, fromGo] = [
+          runnerOf([program], "etcd", endpoints.join()),
+          runnerOf([program], "rhea", gateway.url),
+        ];
         for (const each of [etcd, fromGo]) await each(LOAD);
-        if (cloud) {
-          cloud.setRoundTrip(CLOUD.roundTripMs);
-          const own = cluster.members.map((member) => cluster.process(member).pid);
-          for (const pid of [...pids.values(), ...own]) cloud.delaySyncs(pid, CLOUD.syncMs);
-        }
-        const fromNode: Runner = (job) => listsFromNode(pd, Number(job.split(":")[1]));
-        for (const job of flags.only.split(","))
-          if (job.startsWith("node-list:")) await compare(job, (own) => etcd(own.slice("node-".length)), fromNode);
-          else await compare(job, etcd, fromGo);
+        const delaySyncs = (servers: Iterable<number>): void => {
+          if (cloud) for (const pid of servers) cloud.delaySyncs(pid, CLOUD.syncMs);
+        };
+        if (cloud) cloud.setRoundTrip(CLOUD.roundTripMs);
+        delaySyncs([...pids.values(), ...cluster.members.map((member) => cluster.process(member).pid)]);
+        await compareAll("", etcd, fromGo);
+        await compareAll("node-", etcd, (job) => listsFromNode(pd, Number(job.split(":")[1])));
+        if (jobsOf("python-").length > 0)
+          await withPythonProgram((python) =>
+            compareAll("python-", runnerOf(python, "etcd", endpoints.join()), runnerOf(python, "rhea", gateway.url)),
+          );
+        if (jobsOf("keyspace-").length > 0)
+          await RHEA.use(async (stores) => {
+            const keyspace = runnerOf([program], "etcd", stores.endpoints.join());
+            await keyspace(LOAD);
+            delaySyncs(stores.pids.values());
+            await compareAll("keyspace-", etcd, keyspace);
+          });
       });
     await runThenStop(run, () => gateway.stop("SIGTERM").then(() => undefined));
   }),

@@ -35,9 +35,9 @@ export const PAGE_SCENARIOS: Scenarios = {
   async "lists the rows that single reads give, through splits, limits, reverse scans and expiry"(scene) {
     const { client, kv, prefix } = scene;
     const nameOf = (at: number): string => prefix + String(10_000 + at);
-    const names = Array.from({ length: KEYS }, (_, at) => nameOf(at) + ["", "\u0000", "\u00ff"][at % 3]!);
+    const names = Array.from({ length: KEYS }, (_, at) => nameOf(at) + "\u0000\u00ff".slice(at % 3));
     const keys = names.map((name) => Buffer.from(name, "latin1"));
-    const property = fc.asyncProperty(world, async ([[before = 0, during = 0], writes, queries]) => {
+    const property = fc.property(world, async ([[before = 0, during = 0], writes, queries]) => {
       await setBoundary(kv.admin, nameOf(before), true);
       await kv.putAll(keys.map((key) => ({ key, value: key })));
       for (const { from, step, bytes, ttlMs } of writes) {

@@ -103,7 +103,7 @@ export class KeyspaceState {
 
   constructor(rows: Rows, onWrite: (valueBytes: number) => void) {
     this.#rows = {
-      get: (key, loaded) => rows.get(key, loaded),
+      get: (key) => rows.get(key),
       put: (key, value) => {
         this.writtenBytes += key.length + (value?.length ?? 0);
         rows.put(key, value);

@@ -116,9 +116,11 @@ export class Prefetcher {
     const keys: string[] = [];
     const requests: Request[] = [];
     for (let request = queue.first; request !== undefined; request = queue.first) {
-      if (typeof request === "function" && keys.length > 0) break;
+      if (typeof request === "function") {
+        if (keys.length === 0 && queue.shift() === request) request();
+        break;
+      }
       queue.shift();
-      if (typeof request === "function") return request();
       const key = request.keys.pop() ?? "";
       this.#queuedKeys--;
       if (request.keys.length > 0) queue.push(request);

@@ -95,20 +95,23 @@ export class UsageMeter {
     const { clock, scheduler } = this.#env;
     const isDue = (part: UsagePart): boolean =>
       kind === (part.dueCount && this.#large.has(part.prefix) ? "large" : part.dueCount);
+    // A range deletion leaves the sample before its rows are hidden.
     const due = [...this.#current()]
-      .flatMap(([region, { parts }]) => parts.filter(isDue).map((part) => ({ region, part })))
+      .filter(([region]) => region.exclusive === undefined)
+      .flatMap(([region, { parts }]) => parts.filter(isDue).map((part) => ({ region, part, take: part.beginCount() })))
       .sort((a, b) => (this.#countedAtMs.get(a.part) ?? 0) - (this.#countedAtMs.get(b.part) ?? 0));
+    const overlay = due[0]?.region.context.overlay;
+    if (overlay === undefined || overlay.isBehind) return;
     const maybeYield = createBackgroundYielder(clock, scheduler);
     this.#running.add(kind);
     try {
-      for (const { region, part } of due) {
-        // A scan would first sort all unflushed writes.
-        if (this.#isClosed || this.#creditMs[kind] <= 0 || region.context.overlay.isBehind) return;
-        // A range deletion leaves the sample before its rows are hidden.
-        if (!isDue(part) || region.exclusive !== undefined || region.size.usage?.parts.includes(part) !== true)
-          continue;
+      // Counts read the engine, because each scan of the overlay would cut its batch short.
+      await overlay.flush();
+      for (const { region, part, take } of due) {
+        if (this.#isClosed || this.#creditMs[kind] <= 0) return;
+        if (!isDue(part) || region.size.usage?.parts.includes(part) !== true) continue;
         this.#countedAtMs.set(part, clock.monotonicMs());
-        const { keys, bytes } = await this.#count(region, part, maybeYield);
+        const { keys, bytes } = await this.#count(region, part, take, maybeYield);
         this.#creditMs[kind] -= BEGIN_COST_MS + scanCostMs(keys, bytes);
       }
     } finally {
@@ -120,12 +123,16 @@ export class UsageMeter {
    * Returns what it has read. The correction compares each row with its own weight in the sample, so writes during the
    * count do not distort it.
    */
-  async #count({ context, size }: Region, part: UsagePart, maybeYield: () => Promise<void>): Promise<Extent> {
-    const take = part.beginCount();
+  async #count(
+    { context, size }: Region,
+    part: UsagePart,
+    take: (correction: Extent) => void,
+    maybeYield: () => Promise<void>,
+  ): Promise<Extent> {
     const found = { bytes: 0, keys: 0 };
     const correction = { bytes: 0, keys: 0 };
     for (const range of part.ranges) {
-      for await (const slice of inSlices(context.overlay.iterate(range), SLICE_ROWS)) {
+      for await (const slice of inSlices(context.kv.iterate(range), SLICE_ROWS)) {
         for (const { key, value } of slice) {
           const bytes = key.length + value.length;
           const missed = 1 - (isSelected(key, bytes) ? weightOf(bytes) : 0);

@@ -92,8 +92,11 @@ export class UsagePart {
     return (correction) => {
       if (since !== this.#since) return;
       this.#correction = correction;
-      since.sampledBytes -= before.sampledBytes;
-      since.writtenBytes -= before.writtenBytes;
+      // A new object, so that a count that overlaps this one is dropped.
+      this.#since = {
+        sampledBytes: since.sampledBytes - before.sampledBytes,
+        writtenBytes: since.writtenBytes - before.writtenBytes,
+      };
     };
   }
 }

@@ -5,10 +5,8 @@
  * deletions, an object is queued by its own requeue interval, and by `DataConnections` when a declared key changes.
  */
 import { DataConnections } from "@rhea/resources/data";
-import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
-import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { withKind } from "../startup/with-kind.js";
+import { withKind, watchKind } from "../startup/with-kind.js";
 import { reconcileData } from "./reconcile.js";
 import { DATA } from "./status.js";
 import type { TargetDeps } from "./target.js";
@@ -21,25 +19,19 @@ export function withData(
   options: ClusterControllerOptions & Pick<TargetDeps, "connectData" | "cachesOf" | "teams">,
   clusters: ClusterController,
 ): ClusterController {
-  const { kube: client, clock, scheduler, rng, logger, namespace } = options;
   const { caches } = clusters;
-  const metrics = options.metrics?.runtime;
-  const name = "rheadata";
-  const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.queue(name) });
-  const connections = new DataConnections(queue, { clock, scheduler, logger });
-  const onChange = ({ kind, key, object: { metadata }, previous }: Change<KubeObject>) => {
+  const { queue, informer, createWorkers } = watchKind(options, DATA, ({ kind, object: { metadata }, previous }) => {
     const isSameSpec = kind === "updated" && metadata?.generation === previous?.metadata?.generation;
-    if (!isSameSpec || metadata?.deletionTimestamp !== previous?.metadata?.deletionTimestamp) queue.add(key);
-  };
-  const informer = new Informer({ client, resource: DATA, clock, scheduler, rng, logger, namespace, onChange });
-  metrics?.informer(informer);
+    return !isSameSpec || metadata?.deletionTimestamp !== previous?.metadata?.deletionTimestamp;
+  });
+  const connections = new DataConnections(queue, options);
   const reconcile = async (key: string, signal: AbortSignal) => {
     const object = informer.store.get(key);
     if (object !== undefined) return reconcileData({ ...options, caches, connections }, object, signal);
     connections.release(key);
     return {};
   };
-  const workers = createController({ name, queue, workers: WORKERS, reconcile, clock, logger, metrics });
+  const workers = createWorkers(WORKERS, reconcile);
   // Closing the connections ends the calls that workers are waiting for.
   return withKind(options, clusters, { resource: DATA, informer, workers, onClosing: () => connections.close() });
 }

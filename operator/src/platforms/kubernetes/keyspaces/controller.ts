@@ -1,11 +1,11 @@
 /** The informer and the workers of RheaKeyspaces, beside the controller of clusters and on its caches. */
 import { clusterNamespaceOf } from "../../../api/index.js";
-import { Informer, RESOURCES, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
-import { WorkQueue, createController } from "../../../runtime/index.js";
+import { RESOURCES, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
 import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "../controller.js";
 import { CLUSTERS, type RheaClusterObject } from "../deps.js";
 import { waitUntilListable } from "../startup/wait-until-listable.js";
+import { watchKind } from "../startup/with-kind.js";
 import { Turns } from "./allowance.js";
 import { Connections } from "./connections.js";
 import { KEYSPACES } from "./observed.js";
@@ -30,13 +30,8 @@ export type WatchedNamespaces = Map<string | undefined, WatchedNamespace>;
  *   before starting any
  */
 export function withKeyspaces(options: ClusterControllerOptions, watched: WatchedNamespaces): ClusterController {
-  const { kube: client, clock, scheduler, rng, logger, namespace } = options;
-  const metrics = options.metrics?.runtime;
-  const name = "rheakeyspace";
-  const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.queue(name) });
-  const onChange = ({ key }: Change<KubeObject>) => queue.add(key);
-  const informer = new Informer({ client, resource: KEYSPACES, clock, scheduler, rng, logger, namespace, onChange });
-  metrics?.informer(informer);
+  const { namespace } = options;
+  const { queue, informer, createWorkers } = watchKind(options, KEYSPACES);
   const clusters = createClusterController({
     ...options,
     onChange(resource, change) {
@@ -67,7 +62,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
   const { teams } = options.shared;
   const deps = { ...options, caches, clustersIn, keyspaces: informer.store, teams, turns: new Turns() };
   const reconcile = (key: string, signal: AbortSignal) => reconcileKeyspace(deps, key, signal);
-  const workers = createController({ name, queue, workers: WORKERS, reconcile, clock, logger, metrics });
+  const workers = createWorkers(WORKERS, reconcile);
   const closing = new AbortController();
   return {
     caches,

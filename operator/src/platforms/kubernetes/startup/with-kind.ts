@@ -1,10 +1,30 @@
-import type { KubeObject, Resource } from "../../../kube/index.js";
+import { Informer, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
+import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
 import { waitUntilListable } from "./wait-until-listable.js";
 
 interface Part {
   start(): void;
   close(): Promise<void>;
+}
+
+/** Makes a kind's queue and informer, and a factory of its workers. A change for which `isDue` holds is queued. */
+export function watchKind<T extends KubeObject>(
+  options: ClusterControllerOptions,
+  resource: Resource<T>,
+  isDue: (change: Change<T>) => boolean = () => true,
+) {
+  const { kube: client, clock, scheduler, rng, logger, namespace } = options;
+  const [name, metrics] = [resource.kind.toLowerCase(), options.metrics?.runtime];
+  const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.queue(name) });
+  const onChange = (change: Change<T>): void => {
+    if (isDue(change)) queue.add(change.key);
+  };
+  const informer = new Informer({ client, resource, clock, scheduler, rng, logger, namespace, onChange });
+  metrics?.informer(informer);
+  const createWorkers = (workers: number, reconcile: Parameters<typeof createController>[0]["reconcile"]) =>
+    createController({ name, queue, workers, reconcile, clock, logger, metrics });
+  return { queue, informer, createWorkers };
 }
 
 /**

@@ -106,6 +106,14 @@ export function readPageAt(call: ReadCall, cut: readonly Part[], request: ScanPl
   });
 }
 
+/** Waits until the request for the next page has left, so that the store reads that one meanwhile. */
+function unpackSoon({ scheduler }: CallContext, rows: PageRows): Promise<Entry[]> {
+  const sent = new Promise<void>((resolve) => scheduler.nextTurn(() => scheduler.nextTurn(resolve)));
+  const entries = sent.then(() => rows.entries());
+  entries.catch(() => undefined); // a scan that fails awaits none
+  return entries;
+}
+
 /** All rows of a scan. Without a limit, several regions are read at a time. */
 export async function collectPages(ctx: CallContext, plan: ScanPlan, readPage: ReadPage): Promise<Entry[]> {
   const all: Entry[] = [];
@@ -117,16 +125,15 @@ export async function collectPages(ctx: CallContext, plan: ScanPlan, readPage: R
     }
     return all;
   }
-  const pages: { readonly start: string; readonly rows: PageRows }[] = [];
+  const pages: { readonly start: string; readonly entries: Entry[] | Promise<Entry[]> }[] = [];
   await scanInParallel(ctx, [plan], async ({ start, end }) => {
     // Always forwards: a lookup brings the routes that follow a key, not those before it.
     const { rows, rest } = await readPage({ ...plan, start, end, isReverse: false });
-    pages.push({ start, rows });
+    pages.push({ start, entries: rest === undefined ? rows.entries() : unpackSoon(ctx, rows) });
     return rest;
   });
-  pages.sort((a, b) => (a.start < b.start ? 1 : -1));
-  // Each page is dropped once it has been copied.
-  while (pages.length > 0) pages.pop()?.rows.entries(all);
+  pages.sort((a, b) => (a.start < b.start ? -1 : 1));
+  for (const { entries } of pages) for (const entry of await entries) all.push(entry);
   return plan.isReverse ? all.reverse() : all;
 }
 

@@ -73,14 +73,15 @@ async function scanIfShort(
   plan: ScanPlan,
   pages: Map<string, StampedPage>,
 ): Promise<Result | undefined> {
-  const scan = { isLong: false, hasGivenUp: false };
+  const scan = { hasGivenUp: false };
+  const none = { rows: PageRows.NONE, rest: undefined };
   const result = await collect(call, plan, async (request) => {
-    scan.hasGivenUp = scan.isLong;
-    if (scan.hasGivenUp) return { rows: PageRows.NONE, rest: undefined };
+    if (scan.hasGivenUp) return none;
     const page = await readCurrentPage(call, request, true);
     pages.set(idOf(request), page);
-    if (plan.limit > MAX_BUF_SIZE) scan.isLong ||= page.isTruncated || pages.size > MAX_UNPINNED_PAGES;
-    return page;
+    const isLong = plan.limit > MAX_BUF_SIZE && (page.isTruncated || pages.size > MAX_UNPINNED_PAGES);
+    scan.hasGivenUp ||= isLong;
+    return isLong ? none : page;
   });
   return scan.hasGivenUp ? undefined : result;
 }

@@ -15,8 +15,13 @@ const pageType = "application/vnd.rhea.page"
 
 const entryHeaderBytes = 15
 
-// The first page has the gateway's default size, for a caller who stops early. Later ones are larger.
-const laterPageEntries = "2500"
+// The first page has the gateway's default size, for a caller who stops early. Later ones are larger. A cursor lasts a
+// minute, so only a caller who took less than quickPage for a page gets the largest.
+const (
+	laterPageEntries   = "2500"
+	largestPageEntries = "10000"
+	quickPage          = 100 * time.Millisecond
+)
 
 type page struct {
 	Entries                      []wireEntry // only in JSON
@@ -98,9 +103,9 @@ func (c *Client) pages(ctx context.Context, r *request, visit func(page) bool) e
 	defer cancel()
 	r.header.Set("Accept", pageType)
 	current, err := c.readPage(ctx, r)
-	for err == nil && current.Cursor != "" {
+	for limit := laterPageEntries; err == nil && current.Cursor != ""; {
 		r.query.Set("cursor", current.Cursor)
-		r.query.Set("limit", laterPageEntries)
+		r.query.Set("limit", limit)
 		if remaining, err := strconv.Atoi(r.query.Get("remaining")); err == nil {
 			r.query.Set("remaining", strconv.Itoa(remaining-current.count))
 		}
@@ -111,8 +116,12 @@ func (c *Client) pages(ctx context.Context, r *request, visit func(page) bool) e
 			defer close(done)
 			next, nextErr = c.readPage(ctx, r)
 		}()
+		began := time.Now()
 		if !visit(current) {
 			return nil
+		}
+		if limit = laterPageEntries; time.Since(began) < quickPage {
+			limit = largestPageEntries
 		}
 		<-done
 		current, err = next, nextErr

@@ -69,6 +69,16 @@ async function outrun(stores: VirtualStores, regionId: number, key: string): Pro
 describe("a merge", function () {
   this.timeout(60_000);
 
+  it("stops a replica that would get keys which neither region has there", async () => {
+    const stores = await twoRegions();
+    await untilCommitIsProposed(stores);
+    const target = stores.replica(1, 2);
+    target.overrideDescriptor({ ...target.descriptor, end: "g" });
+    await stores.time.until("it stops", () => target.fault !== undefined);
+    assert.match(target.fault?.message ?? "", /does not have the same keys as region 1 .* and region 2/);
+    assert.equal(target.descriptor.end, "g");
+  });
+
   for (const [target, source] of [
     [1, 2],
     [2, 1],

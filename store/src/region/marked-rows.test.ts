@@ -30,7 +30,7 @@ function watchSteps(kv: FakeKv): { changes: number; readonly unmarked: string[] 
 describe("rows that come or go many at a time", () => {
   it("do so in batches that are missed when the engine loses one", async () => {
     const [source, subject] = [await openAtLevel(FEATURE_LEVEL), await openAtLevel(FEATURE_LEVEL)];
-    await put(source, "new", "1");
+    for (let i = 0; i < 5; i++) await put(source, "new", "1"); // more entries than the subject will apply
     const land = await sendSnapshot(source.internal, subject);
     for (const key of ["a", "b"]) await put(subject, key, "1");
     const { env, region, internal, kv } = subject;

@@ -357,8 +357,9 @@ export class Region implements RegionView, OverlayParticipant {
   /** Runs an entry's change and counts the entry as applied. Throws InvariantError if it is not the next one. */
   advance({ index, term }: Pick<CommittedEntry, "index" | "term">, change?: (state: ReplicatedState) => void): void {
     const state = this.#replicated;
-    if (index !== state.appliedIndex + 1) {
-      throw new InvariantError(`region ${this.regionId}: entry ${index} after applied ${state.appliedIndex}`);
+    if (index !== state.appliedIndex + 1 || term < state.appliedTerm) {
+      const applied = `${state.appliedIndex} of term ${state.appliedTerm}`;
+      throw new InvariantError(`region ${this.regionId}: entry ${index} of term ${term} after applied ${applied}`);
     }
     change?.(state);
     this.#noteForgetting();
@@ -379,7 +380,7 @@ export class Region implements RegionView, OverlayParticipant {
    */
   overrideDescriptor(descriptor: RegionDescriptor, { endsMerge = false } = {}): void {
     if (endsMerge) this.#replicated.setMergeState(undefined);
-    this.#replicated.setDescriptor(descriptor);
+    this.#replicated.overrideDescriptor(descriptor);
   }
 
   /** Ends the source of a committed merge. Its blocked requests fail now, and are retried at the target. */

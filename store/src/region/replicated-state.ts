@@ -2,12 +2,13 @@
  * What all replicas of a region agree on at one applied index, apart from its rows. `Region` shows it read-only, and
  * hands out this writable form only to the outcome of an entry (`Region.advance`).
  */
-import type { Clock } from "@rhea/common";
+import { InvariantError, type Clock } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import type { MergeState } from "../format/merge-state.js";
 import type { ApplyState, RegionFence, RegionRecord } from "../format/region-record.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
+import { checkEpochRises } from "./invariants.js";
 import { PolicyIndex } from "./policies/policy-index.js";
 import { RegionTime } from "./region-time.js";
 import { IntentIndex } from "./transactions/intent-index.js";
@@ -32,8 +33,6 @@ interface Owner {
 export class ReplicatedState {
   appliedIndex: number;
   appliedTerm: number;
-  /** Writes so far. */
-  revision: number;
   /** Where a sequence without a row starts. */
   sequenceFloor: number;
   intents: IntentIndex;
@@ -41,6 +40,7 @@ export class ReplicatedState {
   readonly sessions: RegionSessions;
   readonly time: RegionTime;
   readonly #owner: Owner;
+  #revision: number;
   // The region's record holds these, so each setter has it stored with the next batch.
   #descriptor: RegionDescriptor;
   #confState: ConfState;
@@ -51,7 +51,7 @@ export class ReplicatedState {
     this.#owner = owner;
     this.appliedIndex = applied.index;
     this.appliedTerm = applied.term;
-    this.revision = applied.revision;
+    this.#revision = applied.revision;
     this.sequenceFloor = applied.sequenceFloor ?? 0;
     this.intents = intents ?? new IntentIndex();
     this.policies = policies ?? new PolicyIndex();
@@ -61,6 +61,19 @@ export class ReplicatedState {
     this.#confState = record.confState;
     this.#mergeState = record.mergeState;
     this.#fence = record.fence;
+  }
+
+  /** Writes so far. Invariant: it never falls. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  set revision(revision: number) {
+    if (revision >= this.#revision) this.#revision = revision;
+    else
+      throw new InvariantError(
+        `region ${this.#descriptor.regionId}: revision ${this.#revision} would become ${revision}`,
+      );
   }
 
   get descriptor(): RegionDescriptor {
@@ -79,10 +92,16 @@ export class ReplicatedState {
     return this.#fence;
   }
 
-  /** Takes a new range, epoch or member list. */
+  /** Takes a new range, epoch or member list. Throws InvariantError if the epoch falls. */
   setDescriptor(descriptor: RegionDescriptor, confState: ConfState = this.#confState): void {
-    this.#descriptor = descriptor;
+    checkEpochRises(this.#descriptor, descriptor);
     this.#confState = confState;
+    this.overrideDescriptor(descriptor);
+  }
+
+  /** Accepts any epoch, because a peer without data has only that of the message which created it. */
+  overrideDescriptor(descriptor: RegionDescriptor): void {
+    this.#descriptor = descriptor;
     this.#owner.context.ranges.touch();
     this.#owner.markRecordDirty();
   }

@@ -6,7 +6,7 @@
  * region serves no reads. The apply state is written last, so after a crash the applied index is still below the
  * snapshot's, and the install runs again.
  */
-import { RheaError, crc32, readWholeFile, subtractRanges, type DiskFile } from "@rhea/common";
+import { InvariantError, RheaError, crc32, readWholeFile, subtractRanges, type DiskFile } from "@rhea/common";
 import { keyspaceAt } from "@rhea/proto";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
 import { ChangesInstaller } from "../changelog/snapshot-changes.js";
@@ -18,6 +18,7 @@ import { decodeSession } from "../format/session-record.js";
 import { HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
 import { sampledRanges } from "../overlay/key-sample.js";
 import { SnapshotIndexer } from "./expiry/snapshot-indexer.js";
+import { checkEpochRises, checkNoOverlap } from "./invariants.js";
 import { ownersAndMergeTargets } from "./merge/claims.js";
 import type { Region } from "./region.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
@@ -58,6 +59,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
       `it is of region ${manifest.descriptor.regionId} at ${manifest.applied.index}, expected ${regionId} at ${saved.index}`,
     );
   }
+  if (region.state === "live") checkNotOlder(region, manifest);
   await context.merges.freeRange(region, manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
   const splitOff = region.state === "live" ? subtractRanges(region.descriptor, [manifest.descriptor]) : [];
@@ -89,6 +91,14 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   context.onChanged(region);
 }
 
+/** Revisions are not compared: a replica that has diverged may be ahead of its leader, and the snapshot repairs it. */
+function checkNotOlder({ regionId, appliedIndex, descriptor }: Region, manifest: SnapshotManifest): void {
+  const { index } = manifest.applied;
+  if (index < appliedIndex)
+    throw new InvariantError(`region ${regionId}: a snapshot at ${index} after applied ${appliedIndex}`);
+  checkEpochRises(descriptor, manifest.descriptor);
+}
+
 async function install(
   region: Region,
   manifest: SnapshotManifest,
@@ -117,6 +127,7 @@ async function install(
       mergeState: manifest.mergeState,
       fence: manifest.fence,
     };
+    checkNoOverlap(context.ranges, manifest.descriptor, [region]);
     retainSplitOffRanges(region, manifest.descriptor);
     indexer.finish();
     overlay.put(regionKey(regionId), encodeRegionRecord(record));

@@ -9,6 +9,7 @@ import type { RegionSessions } from "../sessions/region-sessions.js";
 import { whyUnsplittable } from "./keyspace/unsplittable.js";
 import { refused, type Outcome } from "./apply/outcome.js";
 import type { EntryCommand } from "./apply/read-entry.js";
+import { checkNoOverlap, checkSameKeys } from "./invariants.js";
 import { dividePolicies } from "./policies/change-policies.js";
 import { Region } from "./region.js";
 import type { StoredRegion } from "./replicated-state.js";
@@ -40,6 +41,8 @@ export function prepareSplit(parent: Region, { command, pending, featureLevel }:
   const parts = planSplit(parent, command);
   if (parts instanceof RheaError) return refused(pending, parts);
   const { context } = parent;
+  checkSameKeys(parent.descriptor, [parts.parent, ...parts.children]);
+  checkNoOverlap(context.ranges, parent.descriptor, [parent]);
   let children: Region[] = [];
   return {
     change: (state) => {

@@ -128,6 +128,8 @@ describe("a large range deletion", () => {
   it("hides no older rows that a snapshot installs", async () => {
     const [sender, receiver] = [await filled(1), await filled(200)];
     await execute(receiver, DELETION);
+    while (sender.region.appliedIndex <= receiver.region.appliedIndex)
+      await execute(sender, { kind: CommandKind.CMD_NOOP });
     await settled(receiver.env, (await sendSnapshot(sender.internal, receiver))(receiver.internal));
     assert.deepEqual(await visible(receiver), ["a", keyAt(0), "z"]);
     await purged(receiver);

@@ -9,6 +9,7 @@ import type { MergeTombstone } from "../../format/merge-record.js";
 import { encodeJsonRecord } from "../../format/region-record.js";
 import type { KvEntry } from "../../kv/engine.js";
 import { totalOf } from "../../overlay/key-sample.js";
+import { checkNoOverlap, checkSameKeys } from "../invariants.js";
 import type { Region } from "../region.js";
 import { mergedFence } from "../standby/fence.js";
 import type { Outcome } from "../apply/outcome.js";
@@ -83,6 +84,9 @@ function takeState(
   rows: readonly KvEntry[],
 ): void {
   const { descriptor, size } = target;
+  const merged = mergedDescriptor(descriptor, source.descriptor);
+  checkSameKeys(merged, [descriptor, source.descriptor]);
+  checkNoOverlap(target.context.ranges, merged, [target, source]);
   for (const { key, value } of rows) {
     target.context.overlay.put(key, value);
     target.context.expiryIndexes.onWrite(target, key, value);
@@ -101,7 +105,7 @@ function takeState(
   );
   state.setFence(mergedFence(target.fence, source.fence));
   state.setMergeState(undefined);
-  state.setDescriptor(mergedDescriptor(descriptor, source.descriptor));
+  state.setDescriptor(merged);
   size.reset(totalOf([size, source.size]), size.isSampled && source.size.isSampled);
 }
 

@@ -126,6 +126,11 @@ describe("a RheaData of a team", () => {
     records.set(".rheadata/shop/@a", Buffer.from(JSON.stringify({ ...inventory, manager: managerOf("shop") })));
     fixture.namespaces.set("shop", { metadata: { labels, uid: "later" } });
     assert.equal(await resultOf(["shop", "shop/"]), "NotGranted");
+    // A grant gives them to it for good.
+    for (const dataGrants of [[{ namespace: "shop", prefix: "shop/" }], []]) {
+      fixture.api.edit(CLUSTERS, "demo", { spec: { dataGrants } });
+      assert.equal(await resultOf(["shop", "shop/"]), "found");
+    }
   });
 });
 

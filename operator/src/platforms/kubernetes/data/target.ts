@@ -142,15 +142,18 @@ async function claimed(
   objects: ClusterObjects,
   target: Target,
 ): Promise<Target | Problem> {
-  if (!target.isGranted || hasDataGrant(data, objects.object.spec)) return target;
-  const { teams, clock, connectPrefixes } = deps;
+  const { spec } = objects.object;
   const { namespace = "" } = data.metadata ?? {};
+  const [hasGrant, rule] = [hasDataGrant(data, spec), claimRule(spec, namespace)];
+  // A grant of a team's whole prefix is recorded, so that the team keeps the prefix without it.
+  if (!target.isGranted || (hasGrant && (rule !== "always" || spec.teams === undefined))) return target;
+  const { teams, clock, connectPrefixes } = deps;
   const claims = teams?.claimsOf(objects.key, objects.identity.uid) ?? new PrefixClaims();
-  const rules = new Map([[namespace, claimRule(objects.object.spec, namespace)]]);
+  const rules = new Map([[namespace, rule]]);
   const pd = targetOf(deps, objects, { view: undefined, pdFailures: 0 });
   if (connectPrefixes !== undefined) await claims.refresh(rules, clock, () => connectPrefixes(pd));
   const claim = claims.of(namespace);
-  if (claim.kind === "own") return target;
+  if (hasGrant || claim.kind === "own") return target;
   if (claim.kind === "unknown")
     return problem("ClusterNotReady", `it is not known yet whether ${teamPrefix(namespace)} is in use: ${claim.why}`);
   // The keys may be its own, from before the cluster kept records of teams' prefixes.

@@ -65,6 +65,12 @@ describe("the keyspaces of a team", () => {
       assert.equal(await reconcile(), "Ready");
     });
 
+    it("go to no team if their namespace was never recorded, as under 0.5.0", async () => {
+      const { fixture, reconcile } = await declareAgain("shop");
+      fixture.prefixes.recorded.clear();
+      assert.equal(await reconcile(), "NamespaceNotAllowed");
+    });
+
     it("are adopted in the same namespace, and by name in another Kubernetes cluster", async () => {
       for (const renewed of [[], ["shop", "kube-system"]])
         assert.equal(await (await declareAgain(...renewed)).reconcile(), "Ready");

@@ -166,7 +166,7 @@ function adoptionRefusal({ object, claim }: ObservedKeyspace, info: KeyspaceInfo
     return readiness("Preparing", `it is not known yet whose the keyspace is: ${claim.why}`);
   return readiness(
     "NamespaceNotAllowed",
-    `keyspace ${info.name} belongs to an earlier namespace of this name: use another name, or have the cluster's owner add the namespace to spec.etcd.allowedNamespaces`,
+    `keyspace ${info.name} may belong to an earlier namespace of this name: use another name, or have the cluster's owner add the namespace to spec.etcd.allowedNamespaces`,
   );
 }
 

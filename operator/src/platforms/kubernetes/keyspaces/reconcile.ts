@@ -148,7 +148,9 @@ async function withClaim(
   if (teams === undefined || connectPrefixes === undefined || objects === undefined || source === undefined)
     return observed;
   const isNamed = cluster?.allowedNamespaces.includes(keyOf(object).namespace ?? "") === true;
-  const rule = isNamed || lookup.info.owner === ownerText(object) ? "always" : "ifFirst";
+  const { owner } = lookup.info;
+  // Without a record, nothing tells whose a released keyspace was. One that has an owner is a restored copy.
+  const rule = isNamed || owner === ownerText(object) ? "always" : owner === "" ? "never" : "ifFirst";
   const claims = teams.claimsOf(objects.key, objects.identity.uid);
   const connect = () => connectPrefixes(targetOf(source, objects, { view: undefined, pdFailures: 0 }));
   if (cluster?.isPaused === false) await claims.refresh(new Map([[objectKey(object), rule]]), clock, connect);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RelayEnd } from "@rhea/proto";
 import { outcomeOf } from "./replica-call.js";
-import { CODE, ERRORS, isOneOf, presumedKind } from "./status.js";
+import { CODE, ERRORS, isOneOf, kindOfText } from "./status.js";
 
 describe("a status from another store", () => {
   it("is recognized whatever its text", () => {
@@ -14,20 +14,8 @@ describe("a status from another store", () => {
     }
   });
 
-  it("without a kind is known by etcd's text, or as a lost replica if it is UNAVAILABLE", () => {
-    const { noLeader, tooManyRequests, absent, misdirected, replicaGone, loading } = ERRORS;
-    const sent = [
-      noLeader,
-      tooManyRequests,
-      absent,
-      misdirected,
-      replicaGone,
-      loading,
-      { code: CODE.internal, message: "" },
-    ];
-    assert.deepEqual(
-      sent.map((status) => presumedKind({ ...outcomeOf(status), kind: "" })),
-      ["noLeader", "tooManyRequests", "absent", "replicaGone", "replicaGone", "", ""],
-    );
+  it("without a kind, as from 0.5.0, is known by its text", () => {
+    for (const error of Object.values(ERRORS)) assert.equal(kindOfText({ ...outcomeOf(error), kind: "" }), error.kind);
+    assert.equal(kindOfText({ code: CODE.unavailable, message: "rhea: another cause" }), "");
   });
 });

@@ -144,17 +144,9 @@ export function isOneOf({ kind }: Status, ...errors: EtcdError[]): boolean {
 /** Whether etcd defines the status's text, which then is the code that its clients compare. */
 export const hasEtcdText = ({ message }: Status): boolean => message.startsWith("etcdserver:");
 
-/**
- * The kind of a status that another store sent without one, as 0.5.0 always does. An unknown UNAVAILABLE counts as the
- * loss of that replica, which promises nothing about the call's effect.
- */
-export function presumedKind(status: Status & { readonly isAbsent: boolean }): string {
-  if (status.isAbsent) return ERRORS.absent.kind ?? "";
-  const known = hasEtcdText(status)
-    ? Object.values(ERRORS).find(({ message }) => message === status.message)
-    : undefined;
-  return (known ?? (status.code === CODE.unavailable ? ERRORS.replicaGone : undefined))?.kind ?? "";
-}
+/** The kind of a status that 0.5.0 has sent, whose stores know only texts. Those texts must therefore stay. */
+export const kindOfText = ({ message }: Status): string =>
+  Object.values(ERRORS).find((error) => error.message === message)?.kind ?? "";
 
 /** The refusal behind a watcher's `cancel_reason`, if it is one. etcd's protocol has only the text. */
 export function refusalOfWatcher(cancelReason: string): Status | undefined {

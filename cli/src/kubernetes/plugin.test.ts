@@ -136,7 +136,7 @@ describe("kubectl rhea", () => {
   });
 
   function setPdStatus(pd: object): void {
-    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { pd } });
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { pd: { hasLostData: false, ...pd } } });
   }
 
   function losePd(...states: string[]): void {
@@ -471,6 +471,13 @@ describe("kubectl rhea", () => {
     assert.equal(deleted.length, 0);
     assert.equal((await plugin(["recover", "demo", "--yes", "--reset-pd"])).code, 0);
     assert.equal(deleted.length, 2);
+  });
+
+  it("deletes nothing if the operator cannot report an empty PD", async () => {
+    losePd();
+    setPdStatus({ ready: false, hasLostData: undefined });
+    assert.match((await plugin(["recover", "demo", "--yes", "--reset-pd"])).err, /older than this plugin/);
+    assert.equal(deleted.length, 0);
   });
 
   it("collects a report with the logs of runs before, and without secrets", async () => {

@@ -90,11 +90,15 @@ function isMajorityLost({ status }: FoundCluster, pods: readonly Pod[]): boolean
 
 async function requireResettable(
   { kube }: PluginContext,
-  { name, namespace, object }: FoundCluster,
+  { name, namespace, object, status }: FoundCluster,
   isForced: boolean,
 ): Promise<void> {
   const { mode = "Reconcile" } = object.spec;
   if (mode !== "Reconcile") throw refusal(`the operator starts no new PD while spec.mode is ${mode}`);
+  if (status.pd?.hasLostData === undefined)
+    throw refusal(
+      "the operator or its CRDs are older than this plugin: upgrade them, or use the plugin of their release",
+    );
   const { items } = await kube.client.list(RESOURCES.rheaClusters, { namespace });
   if (!isForced && (items as readonly RheaCluster[]).some(({ spec }) => spec.pd?.cluster === name))
     throw refusal(

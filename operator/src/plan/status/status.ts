@@ -75,7 +75,7 @@ export function makeStatus(
       members: pds.filter(({ record }) => record.process.kind === "running").length,
       ...(leader === undefined ? {} : { leader }),
       ...(message === undefined ? {} : { message }),
-      ...(context.observed.view?.recordsLost === undefined ? {} : { hasLostData: true }),
+      hasLostData: context.observed.view?.recordsLost !== undefined,
       list: pds.map(pdStatus),
     },
     stores: stores.map((store) => ({

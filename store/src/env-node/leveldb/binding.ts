@@ -4,7 +4,7 @@
  */
 import { devNull } from "node:os";
 import { ClassicLevel } from "classic-level";
-import { EMPTY_BYTES, fromLatin1, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, fromLatin1, invariant, toLatin1 } from "@rhea/common";
 import type { KvEntry } from "../../kv/engine.js";
 
 /** What an iterator's `nextv` returns. A scan without values has none. */
@@ -38,7 +38,7 @@ const RHEA_BUILD: Binding = {
   verifiesBlocks: true,
   iteratorOptions: { packed: true },
   entriesOf: ([row]) => unpack(row?.[0] ?? EMPTY_BYTES),
-  getMany: (level, keys) => level.getMany([packKeys(keys)], PACKED_GET).then(([all]) => unpackValues(all)),
+  getMany: (level, keys) => level.getMany([packKeys(keys)], PACKED_GET).then(([all]) => unpackValues(keys.length, all)),
 };
 
 /** Repeats `bytes:u32le key`. One write of all keys is much faster than one for each. */
@@ -50,13 +50,14 @@ function packKeys(keys: readonly string[]): Buffer {
 }
 
 /** Takes `bytes:u32le value`, repeated. */
-function unpackValues(packed: Buffer = EMPTY_BYTES): (Buffer | undefined)[] {
+function unpackValues(count: number, packed: Buffer = EMPTY_BYTES): (Buffer | undefined)[] {
   const values: (Buffer | undefined)[] = [];
   for (let at = 0; at < packed.length;) {
     const bytes = packed.readUInt32LE(at);
     at += 4;
     values.push(bytes === ABSENT ? undefined : packed.subarray(at, (at += bytes)));
   }
+  invariant(values.length === count, "LevelDB's binding was built from another version of the patch");
   return values;
 }
 

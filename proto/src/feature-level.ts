@@ -33,7 +33,7 @@ export const MIN_RELEASE = "0.5.0";
 
 /** The refusal of a process below {@link MIN_LEVEL}, with the upgrade step. */
 export function tooOldError(process: string): RheaError {
-  const step = `upgrade the whole cluster to ${MIN_RELEASE} first, or stop all its members and start them with this release`;
+  const step = `upgrade the whole cluster to ${MIN_RELEASE} first and remove its dead stores, or stop all its members and start them with this release`;
   return new RheaError("VERSION_UNSUPPORTED", `${process} is older than release ${MIN_RELEASE}: ${step}`);
 }
 

@@ -23,7 +23,7 @@ import { preSplit } from "./pre-split.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 import { planSettings } from "./settings.js";
 import { openSource, type RestoreSource } from "./source.js";
-import { inspectTarget, type RestoreTarget } from "./target.js";
+import { inspectTarget, refuseMissingSlash, type RestoreTarget } from "./target.js";
 
 /** Close its `source` when done. */
 export interface RestorePlan extends CounterPlan {
@@ -61,6 +61,8 @@ export async function planRestore(
   }
   // While an unfinished restore blocks clients, the cluster holds only what that run wrote or was told to replace.
   const request: RestoreRequest = target.unfinished === undefined ? requested : { ...requested, onConflict: "replace" };
+  if (request.scope.kind === "prefix" && request.onConflict === "replace")
+    await refuseMissingSlash(dependencies.client, request.scope.to);
   const source = await openSource(dependencies, request, point, catalog);
   try {
     return await planFrom(dependencies, request, source, target);
@@ -100,7 +102,7 @@ async function planFrom(
     warnings.push(`the unfinished restore was of another point: to continue that one, use --id ${unfinished}`);
   if (scope.kind === "prefix" && !(await checkPrefixKeys(request, source))) {
     const problem = `restore point ${point.id} has no keys with prefix ${JSON.stringify(fromLatin1(scope.from).toString())}`;
-    const message = `${problem}: choose a point at which they existed with --at (rheactl backup history KEY finds one)`;
+    const message = `${problem}: check the prefix, or choose a point at which they existed with --at (rheactl backup history KEY finds one)`;
     const deletesAllKeys = request.onConflict === "replace" && target.conflict !== undefined;
     // A warning may be the real cause: the point can be much older than the one that was asked for.
     if (sequenceCount === 0 || deletesAllKeys) throw new RheaError("NOT_FOUND", [message, ...warnings].join("; "));

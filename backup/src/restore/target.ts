@@ -113,3 +113,20 @@ async function inspectData(client: RheaClient, scope: RestoreScope, info: Cluste
   const conflict = unfinished === undefined ? await findConflict(client, scope, keyspaces) : undefined;
   return { keyspaces, unfinished, conflict };
 }
+
+/** Throws INVALID_ARGUMENT if the prefix, such as `users`, has keys under `users/` and also others, as in `users2/`. */
+export async function refuseMissingSlash(client: RheaClient, text: string): Promise<void> {
+  if (text === "" || text.endsWith("/")) return;
+  const [prefix, withSlash, first] = [
+    fromLatin1(text),
+    fromLatin1(`${text}/`),
+    { limit: 1, returnValue: false },
+  ] as const;
+  if ((await client.scan({ ...first, prefix: withSlash })).length === 0) return;
+  for (const bounds of [{ start: fromLatin1(`${text}\0`), end: withSlash }, { start: fromLatin1(`${text}0`) }]) {
+    const [other] = await client.scan({ ...first, prefix, ...bounds });
+    if (other === undefined) continue;
+    const problem = `prefix ${quoteKey(prefix)} has the keys under ${quoteKey(withSlash)}, and also ${quoteKey(other.key)}`;
+    throw new RheaError("INVALID_ARGUMENT", `${problem}: add the slash, and replace each prefix by itself`);
+  }
+}

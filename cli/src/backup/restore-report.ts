@@ -77,7 +77,8 @@ export function rerunAdvice({ request, source }: RestorePlan): string {
 function effectLines(plan: RestorePlan): string[] {
   const { request, target } = plan;
   const isLosingWrites = (target.conflict ?? target.unfinished) !== undefined && request.onConflict === "replace";
-  const what = request.scope.kind === "key" ? "the key exists" : "the target has data";
+  const { kind } = request.scope;
+  const what = kind === "key" ? "the key exists" : `the ${kind} has data`;
   return [
     ...(target.unfinished === undefined ? [] : [`a restore of ${target.unfinished} is unfinished`]),
     ...(isLosingWrites ? [`${what}: everything written to it after this point is LOST`] : []),

@@ -26,7 +26,10 @@ async function restore(
   const values = new Map<string, Buffer>([["a-later", Buffer.from("1")], ...more]);
   const client = {
     ...fakeClient(values),
-    scan: async () => (emptyScans-- > 0 ? [] : [...values]).map(([key, value]) => ({ key: Buffer.from(key), value })),
+    scan: async ({ prefix = "" }) =>
+      (emptyScans-- > 0 ? [] : [...values])
+        .filter(([key]) => key.startsWith(String(prefix)))
+        .map(([key, value]) => ({ key: Buffer.from(key), value })),
     containsKey: async (key: Buffer) => values.has(String(key)),
     deleteAll: async (keys: Buffer[]) => keys.forEach((key) => values.delete(String(key))),
     admin: {

@@ -583,6 +583,7 @@ describe("a restore", function () {
       await assert.rejects(prefix("p/", "x".repeat(4_093)), { code: "KEY_TOO_LARGE", message: /p\/22/ });
       await assert.rejects(prefix("typo/", "p/"), { code: "NOT_FOUND" });
       await assert.rejects(restore({ scope: { kind: "keyspace", from: "x", to: "x" } }), /no keyspace x/);
+      await assert.rejects(prefix("p", "p"), { code: "INVALID_ARGUMENT", message: /and also "p0": add the slash/ });
       await prefix("p/", "p/");
       await prefix("p/", "q/");
       assert.equal(await contentOf(kv), "p/1=1 p/2222=1 p0=1 q/1=1 q/2222=1");

@@ -1,7 +1,6 @@
 /** Reads a team's manifests, and admits them with the code that the operator runs on Kubernetes. */
 import { RheaError } from "@rhea/common";
 import { nodeClock, nodeRng } from "@rhea/common/env-node";
-import { FEATURE_LEVEL } from "@rhea/proto";
 import {
   CEL_RULES,
   KIND,
@@ -130,7 +129,7 @@ function admitAll(users: readonly Of<RheaUser>[], cluster: RheaClusterSpec, advi
     claimOf: (namespace) => ({ kind: claimRule(cluster, namespace) === "never" ? "used" : "own" }),
     isStandby: false,
     isPaused: false,
-    view: { featureLevel: FEATURE_LEVEL, config: { replicas: 1, logLevel: "" } },
+    view: { config: { replicas: 1, logLevel: "" } },
     wallMs: nodeClock.wallMs(),
     rng: nodeRng,
   });

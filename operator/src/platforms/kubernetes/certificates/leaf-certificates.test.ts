@@ -1,26 +1,22 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { MIN_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import { createCa, issue } from "../../../certificates/index.js";
-import type { ProcessState } from "../../../plan/index.js";
-import { RUNNING, observed, record, view } from "../../../plan/testing/plan-fixture.js";
+import { observed, view } from "../../../plan/testing/plan-fixture.js";
 import { desiredLeaves } from "./leaf-certificates.js";
 import { makeFixture } from "../testing/platform-fixture.js";
 
 describe("wanted certificates", () => {
-  it("omit a user's first one during a rollout only if a member may not know users", () => {
+  it("omit a user's first one until PD has the user", () => {
     const objects = makeFixture({ users: [{ name: "app", grants: [] }] }).objects();
-    const config = { ...view().config, users: { list: objects.desired.users } };
-    const hasUser = (process: ProcessState, featureLevel = 0) =>
+    const hasUser = (list: typeof objects.desired.users) =>
       desiredLeaves(
         objects,
-        observed({ view: view({ config, featureLevel }), stores: [record(0, { process })] }),
+        observed({ view: view({ config: { ...view().config, users: { list } } }) }),
         [],
         () => false,
       ).some(({ commonName }) => commonName === "app");
-    const outdated = { kind: "running", sinceMs: 0, outdated: "image" } as const;
-    assert.deepEqual([hasUser(RUNNING), hasUser(outdated), hasUser(outdated, MIN_LEVEL)], [true, false, true]);
+    assert.deepEqual([hasUser([]), hasUser(objects.desired.users)], [false, true]);
   });
 
   it("are valid for the IP addresses in dnsNames @slow", async () => {

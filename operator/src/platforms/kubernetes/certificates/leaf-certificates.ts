@@ -1,7 +1,7 @@
 /** Decides which certificates a cluster needs, with their names, roles and usages. */
 import { isIP } from "node:net";
 import { callerUri } from "@rhea/common";
-import { MIN_LEVEL, RevocationList } from "@rhea/proto";
+import { RevocationList } from "@rhea/proto";
 import { routeDnsNames } from "../../../api/index.js";
 import type { DesiredLeaf } from "../../../certificates/index.js";
 import { defined } from "../../../defined.js";
@@ -42,11 +42,8 @@ export function desiredLeaves(
     actions.flatMap((action) => (action.kind === kind && "name" in action ? [action.name] : []));
   const namesOf = (records: readonly { readonly name: string }[], kind: Action["kind"]) =>
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
-  // A version without users treats any certificate as an administrator's, so a user's first one waits until PD has the
-  // user, and either the feature level or a finished rollout shows that no member runs such a version.
-  const areUsersKnown =
-    (view?.featureLevel ?? 0) >= MIN_LEVEL || [...pds, ...stores].every(({ process }) => !("outdated" in process));
-  const known = new Set(areUsersKnown ? view?.config.users?.list.map(({ name }) => name) : []);
+  // A user's first certificate waits until PD has the user.
+  const known = new Set(view?.config.users?.list.map(({ name }) => name));
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
   const ofEtcd =
     desired.etcd === undefined

@@ -52,7 +52,7 @@ export interface AdmissionInput {
   readonly isStandby: boolean;
   /** Access only ends: no user is added, and none gains anything. A revoked one still gets its new name. */
   readonly isPaused: boolean;
-  readonly view: Pick<PdView, "featureLevel" | "config"> | undefined;
+  readonly view: Pick<PdView, "config"> | undefined;
   readonly wallMs: number;
   readonly rng: Rng;
 }

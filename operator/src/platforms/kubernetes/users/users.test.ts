@@ -222,7 +222,7 @@ describe("a RheaUser @slow", () => {
       objects: [{ metadata, spec: { clusterName: "demo" } }],
       isTeam: () => true,
       isListed: () => true,
-      view: { featureLevel: 13, config: {} },
+      view: { config: {} },
       wallMs: 0,
       rng: createRandom(1),
     } as unknown as AdmissionInput;

@@ -20,6 +20,7 @@ import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
 import type { PlatformDeps } from "../deps.js";
 import { describeError } from "../observe/pd-connection.js";
 import { formatTime } from "../times.js";
+import { requireLeader } from "../execute/writer.js";
 import {
   DATA,
   DATA_FINALIZER,
@@ -205,8 +206,4 @@ function recordEvent(
 ): void {
   logger.log(type === "Normal" ? "info" : "warn", note, { rheadata: objectKey(object), reason });
   events.record({ regarding: object, type, reason, action: "Sync", note });
-}
-
-function requireLeader({ isLeader }: Context): void {
-  if (!isLeader()) throw new RheaError("CANCELLED", "this operator is no longer the leader");
 }

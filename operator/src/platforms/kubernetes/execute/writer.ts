@@ -46,7 +46,7 @@ export class Writer {
 
   /** Creates an object unless it exists. */
   async create<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void> {
-    this.#requireLeader();
+    requireLeader(this.#deps);
     try {
       // A pod holds the user's template, whose misspelt fields must not be dropped.
       const options = { ...this.#options(), isStrict: resource.kind === "Pod" };
@@ -62,7 +62,7 @@ export class Writer {
     // The caches have only what carries our labels, so the API server is asked.
     const live = await this.#deps.kube.find(resource, keyOf(object), this.#options());
     if (live !== undefined && isForeign(live, this.#clusterName)) throw notOwnedError(resource, live);
-    this.#requireLeader();
+    requireLeader(this.#deps);
     const applied = await this.#deps.kube.apply(resource, object, this.#options());
     this.#wrote(resource, applied);
     if (live === undefined || hasSameUserKeys(object.metadata, live.metadata)) return applied;
@@ -77,7 +77,7 @@ export class Writer {
     resource: Resource<T>,
     object: NoInfer<Partial<T>> & KubeObject,
   ): Promise<void> {
-    this.#requireLeader();
+    requireLeader(this.#deps);
     try {
       this.#wrote(resource, await this.#deps.kube.applyStatus(resource, object, this.#options()));
     } catch (error) {
@@ -87,7 +87,7 @@ export class Writer {
 
   /** Changes some fields of an object as it was seen: KUBE_CONFLICT if it has changed since. */
   async patch<T extends KubeObject>(resource: Resource<T>, observed: NoInfer<T>, change: object): Promise<void> {
-    this.#requireLeader();
+    requireLeader(this.#deps);
     const { resourceVersion } = observed.metadata ?? {};
     const { metadata, ...rest } = change as { readonly metadata?: object };
     const patch = { ...rest, metadata: { ...metadata, resourceVersion } };
@@ -108,7 +108,7 @@ export class Writer {
     if (isTerminating && (graceSeconds === undefined || deletionGracePeriodSeconds <= graceSeconds))
       return "terminating";
     if (isForeign(observed, this.#clusterName)) throw notOwnedError(resource, observed);
-    this.#requireLeader();
+    requireLeader(this.#deps);
     try {
       const outcome = await this.#deps.kube.delete(resource, keyOf(observed), {
         ...this.#options(),
@@ -132,11 +132,6 @@ export class Writer {
 
   #options(): CallOptions {
     return { timeoutMs: this.#timeoutMs(), signal: this.#signal };
-  }
-
-  #requireLeader(): void {
-    if (!this.#deps.isLeader())
-      throw new RheaError("CANCELLED", "this operator is no longer the leader: the write was not made");
   }
 
   #wrote<T extends KubeObject>(resource: Resource<T>, result: T): void {
@@ -195,4 +190,10 @@ export async function attempt(object: string, write: () => Promise<unknown>): Pr
 /** Whether further writes are pointless: leadership is lost, or the namespace is terminating. */
 export function abortsReconcile(thrown: unknown): boolean {
   return RheaError.from(thrown).code === "CANCELLED" || isNamespaceTerminating(thrown);
+}
+
+/** Throws unless this operator holds the leader lease. Call it right before each write. */
+export function requireLeader<T extends Pick<PlatformDeps, "isLeader">>(deps: T): T {
+  if (deps.isLeader()) return deps;
+  throw new RheaError("CANCELLED", "this operator is no longer the leader: the write was not made");
 }

@@ -6,7 +6,6 @@
  * planned from an outdated object fails with KUBE_CONFLICT.
  */
 import type { KeyspaceAdmin, KeyspaceInfo } from "@rhea/client";
-import { RheaError } from "@rhea/common";
 import { API_VERSION, KEYSPACE_KIND, keyspaceNameOf } from "../../../api/index.js";
 import { issueForKeyspace, makeKeyspaceCa } from "../../../certificates/index.js";
 import { defined } from "../../../defined.js";
@@ -21,6 +20,7 @@ import {
 } from "../../../specs/index.js";
 import type { JobContext } from "../backups/job-pod.js";
 import type { PlatformDeps } from "../deps.js";
+import { requireLeader } from "../execute/writer.js";
 import {
   KEYSPACES,
   REASONS,
@@ -131,12 +131,6 @@ export async function writeStatus(
   if (isNew && kind !== "waiting")
     recordEvent(context, observed, reason, message, kind === "ready" ? "Normal" : "Warning");
   return { ...observed, object };
-}
-
-/** Throws unless this operator holds the leader lease. Call it right before each write. */
-function requireLeader(context: StepContext): StepContext {
-  if (context.isLeader()) return context;
-  throw new RheaError("CANCELLED", "this operator is no longer the leader: the write was not made");
 }
 
 async function patchMetadata(

@@ -1,13 +1,13 @@
 /** The options of `rheactl diff` and `rheactl apply`. Their code is in `apply/`, and is loaded when one runs. */
 import type { Command } from "commander";
-import { lazy, type Runner } from "./commands/context.js";
+import { collect, lazy, type Runner } from "./commands/context.js";
 
 function withDocuments(command: Command): Command {
   return command
     .requiredOption(
       "-f, --file <path>",
       "a file or folder with RheaData and their ConfigMaps and Secrets, repeatable; - is standard input",
-      (path: string, all?: string[]) => [...(all ?? []), path],
+      collect,
     )
     .option("-R, --recursive", "also read the subfolders of a folder")
     .option(

@@ -7,7 +7,7 @@ import type { Admin, RheaClient } from "@rhea/client";
 import { createProgram, fail, outputOption, runProgram } from "./command-line.js";
 import { cancelDrain, cancelOperation, drain, merge, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
-import { lazy, optionalNumber, type CommandContext, type Runner } from "./commands/context.js";
+import { collect, lazy, optionalNumber, type CommandContext, type Runner } from "./commands/context.js";
 import { append, del, execute, get, put, renew, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
 import { skipStaleDiskCheck } from "./commands/skip-stale-disk-check.js";
@@ -312,8 +312,6 @@ function addWatchCommands(program: Command, run: Runner): void {
     .option("--debounce <time>", DEBOUNCE)
     .action(run(lazy(async () => (await import("./sync/sync.js")).sync)));
 }
-
-const collect = (value: string, all: string[] = []): string[] => [...all, value];
 
 function addTimestampCommand(program: Command, run: Runner): void {
   program

@@ -1,10 +1,8 @@
 /** The commands `du` and `user`, and their options. */
 import type { Command } from "commander";
-import { lazy, type Runner } from "./commands/context.js";
+import { collect, lazy, type Runner } from "./commands/context.js";
 import { du } from "./commands/du.js";
 import { addUser, deleteUser, listUsers, setUser } from "./commands/users.js";
-
-const collect = (value: string, earlier: string[] = []): string[] => [...earlier, value];
 
 function withSettings(command: Command): Command {
   return command

@@ -98,6 +98,9 @@ export function bulkTimeoutMs({ timeoutMs }: CommandContext): number {
   return Math.max(timeoutMs, 300_000);
 }
 
+/** The parser of a repeatable option. */
+export const collect = (value: string, earlier: string[] = []): string[] => [...earlier, value];
+
 /** Reads a whole number of an argument. Throws INVALID_ARGUMENT. */
 export function wholeNumber(text: string, what: string, min = 1): number {
   const value = Number(text);

@@ -1,6 +1,7 @@
 /** `verify`: a consistency check, in which the stores compare the replicas of each region. */
 import { RheaError, bytesText, forEachConcurrently, overlaps, toLatin1, type KeyRange } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
+import { scanRegions } from "@rhea/dashboard/cluster";
 import { startProgress } from "../diagnostics.js";
 import { print, wholeNumber, type CommandContext } from "./context.js";
 
@@ -71,17 +72,12 @@ interface RegionRange extends KeyRange {
 }
 
 async function listRegions(admin: Admin): Promise<RegionRange[]> {
-  const listed: RegionRange[] = [];
-  let startKey: Uint8Array | undefined;
-  do {
-    const { routes } = await admin.regions({ startKey });
-    for (const { region } of routes) {
-      if (region === null) continue;
-      listed.push({ regionId: region.regionId, start: toLatin1(region.startKey), end: toLatin1(region.endKey) });
-    }
-    startKey = routes.at(-1)?.region?.endKey;
-  } while (startKey !== undefined && startKey.length > 0);
-  return listed;
+  const regions = (await scanRegions(admin)).routes.flatMap(({ region }) => region ?? []);
+  return regions.map(({ regionId, startKey, endKey }) => ({
+    regionId,
+    start: toLatin1(startKey),
+    end: toLatin1(endKey),
+  }));
 }
 
 async function compareAll(context: CommandContext, admin: Admin, regionIds: readonly number[]): Promise<Finding[]> {

@@ -80,6 +80,20 @@ describe("rheactl history and rollback", function () {
     assert.match(text, restore);
   });
 
+  it("leave the keys that git declares out of a prefix's rollback", async () => {
+    await keep("mixed", { data: { declared: "bad" } });
+    await root.put("billing/mixed/own", "good");
+    const [good] = await root.history("billing/mixed/own");
+    await keep("mixed", { data: { declared: "reverted" } });
+    await root.delete("billing/mixed/own");
+    const { text } = await team(`rollback --prefix billing/mixed/ --at ${good!.time!.toISOString()} --yes`);
+    assert.match(text, /declares "billing\/mixed\/declared", which this rollback leaves alone/);
+    assert.deepEqual(
+      (await root.scan({ prefix: "billing/mixed/" })).map(({ value }) => String(value)),
+      ["reverted", "good"],
+    );
+  });
+
   it("purge a secret, but not who changed it, and show no history without a grant", async () => {
     await keep("secrets");
     for (const text of ["leaked", "fresh"]) await root.put("billing/secrets/k", text);

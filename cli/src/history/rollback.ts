@@ -55,15 +55,24 @@ function diffOf({ key, before, after, ttlMs }: RollbackChange): string {
   return line("-", before) + line("+", after, ttlMs === undefined ? withoutTtl : ` (expires in ${ttlMs}ms)`);
 }
 
-async function warnOfDeclaredKeys(context: CommandContext, client: RheaClient, { changes }: Rollback): Promise<void> {
-  const keys = changes.map(({ key }) => key.toString());
+/** Git decides the values of declared keys, so only a rollback that names such a key writes it. */
+async function withoutDeclaredKeys(
+  context: CommandContext,
+  client: RheaClient,
+  plan: Rollback,
+  isPrefix: boolean,
+): Promise<Rollback> {
+  const keys = plan.changes.map(({ key }) => key.toString());
   const owners = await dataOwners(client, keys);
   for (const [owner, [first, ...others]] of Map.groupBy(keys, (_, at) => owners[at])) {
     if (owner === undefined) continue;
     const named = JSON.stringify(first) + (others.length > 0 ? ` and ${others.length} more of these keys` : "");
-    const effect = "unless its driftPolicy is Report, it puts its own value back or refuses this";
-    warn(context, `RheaData ${owner} declares ${named}, and ${effect}: revert its document in git instead`);
+    const effect = isPrefix
+      ? "which this rollback leaves alone"
+      : "and unless its driftPolicy is Report, it puts its own value back or refuses this";
+    warn(context, `RheaData ${owner} declares ${named}, ${effect}: revert its document in git instead`);
   }
+  return isPrefix ? plan.filter((_, at) => owners[at] === undefined) : plan;
 }
 
 export async function rollback(context: CommandContext, key: string | undefined, flags: Flags): Promise<void> {
@@ -74,14 +83,14 @@ export async function rollback(context: CommandContext, key: string | undefined,
   const advise = (error: unknown): never => {
     throw withRestoreAdvice(error, subject, at);
   };
-  const plan = await client.planRollback({ ...subject, at, to: flags.to }).catch(advise);
+  const whole = await client.planRollback({ ...subject, at, to: flags.to }).catch(advise);
+  const plan = await withoutDeclaredKeys(context, client, whole, subject.prefix !== undefined);
   const { length } = plan.changes;
   const what = `${length} ${length === 1 ? "key" : "keys"}${at === undefined ? "" : ` to ${at.toISOString()}`}`;
   const [isApplied, { stdout, stderr }] = [length > 0 && flags.dryRun !== true, context.cli];
   const isAsking = isApplied && flags.yes !== true;
   if (context.output === "table" || isAsking)
     await write(context.output === "table" ? stdout : stderr, plan.changes.map(diffOf).join(""));
-  await warnOfDeclaredKeys(context, client, plan);
   if (isAsking) await requireConfirmation(context.cli, `Type yes to roll back ${what}: `, "yes");
   if (isApplied) await plan.commit().catch(advise);
   const changes = plan.changes.map((change) => ({
@@ -91,6 +100,8 @@ export async function rollback(context: CommandContext, key: string | undefined,
     ttlMs: change.ttlMs,
   }));
   const summary =
-    length === 0 ? "nothing differs from that state" : `${isApplied ? "rolled" : "would roll"} back ${what}`;
+    length === 0
+      ? `nothing${whole.changes.length > 0 ? " else" : ""} differs from that state`
+      : `${isApplied ? "rolled" : "would roll"} back ${what}`;
   await printText(context, { applied: isApplied, at: at?.toISOString(), changes }, `${summary}\n`);
 }

@@ -38,6 +38,8 @@ export interface Rollback {
    * prefix, since the rollback was planned.
    */
   commit(options?: CallOptions): Promise<void>;
+  /** The same rollback with only these of its changes. */
+  filter(isKept: (change: RollbackChange, index: number) => boolean): Rollback;
 }
 
 interface Plan {
@@ -136,8 +138,13 @@ export async function planRollback(ctx: CallContext, request: RollbackRequest): 
   if (changes.length > keys) throw tooLarge(`it changes ${changes.length} keys, and ${keys} are allowed`);
   const bytes = changes.reduce((sum, { key, after }) => sum + key.length + (after?.length ?? 0) + OPERATION_BYTES, 0);
   if (bytes > requestBytes) throw tooLarge(`it writes ${bytes} bytes, and ${requestBytes} are allowed`);
+  return rollbackOf(ctx, { changes, check });
+}
+
+function rollbackOf(ctx: CallContext, { changes, check }: Plan): Rollback {
   return {
     changes,
+    filter: (isKept) => rollbackOf(ctx, { changes: changes.filter(isKept), check }),
     async commit(options) {
       if (changes.length === 0) return;
       const transaction = check(createAtomicCalls(ctx).atomic());

@@ -74,7 +74,9 @@ export function refusalOfRead(
     );
   const permissions = permissionsOf(caller, options);
   if (permissions === undefined || permissions instanceof RheaError) return permissions;
-  return mayRead(permissions, read) ? undefined : denied(caller, "has no grant to read all of these keys");
+  return mayRead(permissions, read)
+    ? undefined
+    : denied(caller, "has no grant to read all of these keys: rheactl user list shows its prefixes");
 }
 
 /** Reads a command, or says why this caller cannot have it proposed. */
@@ -105,7 +107,9 @@ export function admitCommand(
       "INVALID_ARGUMENT",
       `a command that does nothing has ${bytes.length} bytes: send its kind alone`,
     );
-  return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
+  return mayWrite(permissions, command)
+    ? command
+    : denied(caller, "has no grant to write all of these keys: rheactl user list shows its prefixes");
 }
 
 /** The error for an admitted command whose caller is over its quota. The region may still let it pass. */
@@ -162,9 +166,14 @@ export function tooManyKeys(max: number): RheaError {
 function permissionsOf(caller: Caller | undefined, options: StoreEngineOptions): Permissions | RheaError | undefined {
   if (caller === undefined || caller.role === "admin" || caller.role === "operator") return undefined;
   const permissions = caller.role === "client" ? options.permissionsOf?.(caller.name) : undefined;
-  return permissions ?? denied(caller, "is not a user of this cluster", { isCertificateRefused: true });
+  return (
+    permissions ??
+    denied(caller, "is not a user of this cluster: it was removed or revoked, or is not known yet", {
+      isCertificateRefused: true,
+    })
+  );
 }
 
 function denied(caller: Caller | undefined, why: string, details: ErrorDetails = {}): RheaError {
-  return new RheaError("PERMISSION_DENIED", `${caller?.name ?? ""} ${why}: see rheactl user list`, { details });
+  return new RheaError("PERMISSION_DENIED", `${caller?.name ?? ""} ${why}`, { details });
 }

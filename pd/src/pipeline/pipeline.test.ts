@@ -4,9 +4,10 @@ import { regionToProto, type RegionDescriptor } from "../cluster/index.js";
 import { overWire } from "../testing/requests.js";
 import { addSampleRegion, NOW, sampleCluster, sampleDescriptor, sampleTable } from "../testing/samples.js";
 import { builtInHandlers } from "./handlers.js";
-import { HeartbeatPipeline, type RegionReport } from "./pipeline.js";
+import { HeartbeatPipeline, type HeartbeatHandler, type RegionReport } from "./pipeline.js";
 
-function setUp() {
+/** `before`: extra handlers, by the name of the built-in one that each precedes. */
+function setUp(before: Record<string, HeartbeatHandler> = {}) {
   const cluster = sampleCluster(4);
   const destroyed: string[] = [];
   const saved: number[] = [];
@@ -22,7 +23,7 @@ function setUp() {
     sendDestroy: (storeId, region, peerId) => destroyed.push(`${storeId}: ${peerId} by confVer ${region.confVer}`),
     takeOrphanPeers: () => claims.splice(0),
   });
-  for (const handler of handlers) pipeline.registerHandler(handler);
+  for (const handler of handlers.flatMap((one) => [before[one.name] ?? [], one].flat())) pipeline.registerHandler(handler);
   const report = (descriptor: RegionDescriptor, storeId: number, term = 6) => {
     const leader = descriptor.peers.find((peer) => peer.storeId === storeId) ?? null;
     const stats = overWire(RegionStats, { region: regionToProto(descriptor), leader, term });
@@ -61,9 +62,11 @@ describe("HeartbeatPipeline", () => {
     "an overlap that evicts nothing": { ...base, regionId: 8, startKey: "m", version: 4 },
   }))
     it(`stores no region with ${what} that has passed validation`, () => {
-      const { pipeline, report, saved, failures, cluster } = setUp();
+      let isBroken = false;
+      const handle = (one: RegionReport) => void (isBroken && (one.newer = newer));
+      const { report, saved, failures, cluster } = setUp({ persist: { name: "bug", handle } });
       report(base, 1);
-      pipeline.registerHandler({ name: "bug", handle: (one) => void (one.newer = newer) }, "persist");
+      isBroken = true;
       assert.equal(report(base, 1), "persist failed");
       assert.deepEqual([saved, failures, cluster.regions.get(8)], [[7], ["persist"], undefined]);
     });
@@ -97,19 +100,17 @@ describe("HeartbeatPipeline", () => {
   });
 
   it("counts and skips a handler that throws, and drops the report where the handler is required", () => {
-    const { pipeline, report, failures } = setUp();
     const seen: RegionReport[] = [];
     const broken = { name: "broken", handle: () => raise() };
-    pipeline.registerHandler(broken, "statistics");
+    const { pipeline, report, failures } = setUp({ statistics: broken });
     pipeline.registerHandler({ name: "last", handle: (r) => void seen.push(r) });
     assert.equal(report(base, 1), undefined);
     assert.equal(seen.length, 1);
-    pipeline.registerHandler({ ...broken, name: "gate", isRequired: true }, "validate");
-    assert.equal(report(base, 1), "gate failed");
-    assert.deepEqual(failures, ["broken", "gate"]);
+    assert.deepEqual(failures, ["broken"]);
     assert.equal(pipeline.counters().find(({ name }) => name === "broken")?.failed, 1);
-    assert.throws(() => pipeline.registerHandler(broken), /already exists/);
-    assert.throws(() => pipeline.registerHandler({ ...broken, name: "x" }, "nowhere"), /no heartbeat handler/);
+    const gated = setUp({ validate: { ...broken, name: "gate", isRequired: true } });
+    assert.equal(gated.report(base, 1), "gate failed");
+    assert.deepEqual([gated.failures, gated.saved], [["gate"], []]);
   });
 
   it("evicts an older region that overlaps and keeps a newer one", () => {

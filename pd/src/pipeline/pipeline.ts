@@ -49,18 +49,9 @@ export class HeartbeatPipeline {
     this.#onFailure = onFailure;
   }
 
-  /**
-   * Adds a handler at the end, or before the one named `before`. Names are unique; an unknown `before` is a mistake of
-   * the caller.
-   */
-  registerHandler(handler: HeartbeatHandler, before?: string): void {
-    if (this.#stages.some((stage) => stage.handler.name === handler.name)) {
-      throw new RangeError(`a heartbeat handler named ${handler.name} already exists`);
-    }
-    const at =
-      before === undefined ? this.#stages.length : this.#stages.findIndex((stage) => stage.handler.name === before);
-    if (at < 0) throw new RangeError(`no heartbeat handler is named ${String(before)}`);
-    this.#stages.splice(at, 0, { handler, failed: 0 });
+  /** Adds a handler at the end. */
+  registerHandler(handler: HeartbeatHandler): void {
+    this.#stages.push({ handler, failed: 0 });
   }
 
   /** Passes one report through. Returns why it was stopped, or undefined if it went all the way. */

@@ -2,7 +2,6 @@ import type { Environment } from "@rhea/common";
 import type { ClusterSettings } from "../cluster/index.js";
 import type { MemberGroup, MemberReconciler, MemberWithUuid } from "../members/index.js";
 import type { PersistedState, Records } from "../metadata/index.js";
-import type { HeartbeatHandler } from "../pipeline/index.js";
 import type { Plugins } from "../plugins/index.js";
 import type { SessionTable } from "./sessions.js";
 
@@ -23,8 +22,6 @@ export interface CoordinatorOptions extends Pick<Environment, "clock" | "schedul
   readonly guests?: () =>
     | { requiredLevel(): number; coordinators(): readonly { sessions: SessionTable }[] }
     | undefined;
-  /** Handlers added from outside, in front of the one named. */
-  readonly extraHandlers: readonly { readonly handler: HeartbeatHandler; readonly before: string | undefined }[];
   /** The persisted metadata was replaced, so a new coordinator must load it. */
   readonly onRecordsReplaced: () => void;
 }

@@ -145,7 +145,7 @@ export class Coordinator {
       isBlocked: () => this.loss.blocksScheduling,
       dispatch: (regionId) => this.dispatch(regionId),
     });
-    this.heartbeats = new HeartbeatProcessor(this, options.extraHandlers, reportLogger);
+    this.heartbeats = new HeartbeatProcessor(this, reportLogger);
     this.#restore(persisted, nowMs);
     this.#setTimer();
   }

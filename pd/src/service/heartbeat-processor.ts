@@ -18,7 +18,6 @@ import type { WriteBehind } from "../metadata/index.js";
 import type { OperationTable } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline } from "../pipeline/index.js";
 import type { PluginRunner } from "../plugins/index.js";
-import type { CoordinatorOptions } from "./coordinator-options.js";
 import { OrphanPeerTracker } from "./orphan-peers.js";
 import type { KeyspacePlacer } from "./keyspace-placer.js";
 import type { Planner } from "./planner.js";
@@ -55,12 +54,12 @@ export class HeartbeatProcessor {
   #isClosed = false;
 
   /** `failureLogger` should be rate-limited: a handler may fail on every report. */
-  constructor(pd: Dependencies, extraHandlers: CoordinatorOptions["extraHandlers"], failureLogger: Logger) {
+  constructor(pd: Dependencies, failureLogger: Logger) {
     this.#pd = pd;
     this.pipeline = new HeartbeatPipeline((handler, error) =>
       failureLogger.log("error", "heartbeat handler failed", { handler, error: RheaError.from(error).message }),
     );
-    this.#registerHandlers(extraHandlers);
+    this.#registerHandlers();
   }
 
   /** Opens the session of a store that {@link StoreManager.putStore} has accepted. */
@@ -158,7 +157,7 @@ export class HeartbeatProcessor {
       });
   }
 
-  #registerHandlers(extraHandlers: CoordinatorOptions["extraHandlers"]): void {
+  #registerHandlers(): void {
     const handlers = builtInHandlers({
       cluster: this.#pd.cluster,
       operations: this.#pd.operations,
@@ -181,7 +180,6 @@ export class HeartbeatProcessor {
       takeOrphanPeers: (region) => this.#orphanPeers.take(region.regionId, this.#pd.nowMs()),
     });
     for (const handler of handlers) this.pipeline.registerHandler(handler);
-    for (const { handler, before } of extraHandlers) this.pipeline.registerHandler(handler, before);
     this.#pd.plugins.addTo(this.pipeline, (nowMs) => this.#pd.planner.context(nowMs));
   }
 

@@ -20,7 +20,6 @@ import {
 import { identityFromProto, type ClusterSettings } from "../cluster/index.js";
 import { isOutdated, type MemberRegistry, type MemberWithUuid } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
-import type { HeartbeatHandler } from "../pipeline/index.js";
 import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
 import { reinitializeStore } from "./reinitialize.js";
@@ -100,11 +99,6 @@ export interface Pd {
   serve(server: RpcServer): void;
   /** Whether the caller's cluster has revoked its certificate. */
   isRevoked(caller: Caller): boolean;
-  /**
-   * Adds a heartbeat handler, before the one named or at the end. Takes effect when this member next begins to lead,
-   * and now if it leads.
-   */
-  registerHandler(handler: HeartbeatHandler, before?: string): void;
   /** The host cluster's coordinator; undefined while this member does not lead. */
   readonly leading: Coordinator | undefined;
   /** The other clusters that it serves; none while it does not lead. */
@@ -133,7 +127,6 @@ export function createPd(options: PdOptions): Pd {
 
 class PdMember implements Pd {
   readonly #options: PdOptions;
-  readonly #handlers: { handler: HeartbeatHandler; before: string | undefined }[] = [];
   readonly #waiting: { resolve: () => void; reject: (error: RheaError) => void }[] = [];
   #leading: Coordinator | undefined;
   /** Present with {@link PdMember.#leading}. */
@@ -165,13 +158,6 @@ class PdMember implements Pd {
 
   get guests(): readonly Guest[] {
     return this.#guests?.all() ?? [];
-  }
-
-  registerHandler(handler: HeartbeatHandler, before?: string): void {
-    this.#handlers.push({ handler, before });
-    this.#leading?.heartbeats.pipeline.registerHandler(handler, before);
-    for (const { heartbeats } of this.#guests?.coordinators() ?? [])
-      heartbeats.pipeline.registerHandler(handler, before);
   }
 
   isRevoked(caller: Caller): boolean {
@@ -506,7 +492,6 @@ class PdMember implements Pd {
         });
         return;
       }
-      const extraHandlers = this.#handlers;
       this.#leading = new Coordinator({
         clusterId,
         settings,
@@ -517,12 +502,11 @@ class PdMember implements Pd {
         clock,
         scheduler,
         logger,
-        extraHandlers,
         plugins: this.#options.plugins,
         guests: () => this.#guests,
         onRecordsReplaced: () => void this.#reload(),
       });
-      this.#guests = new Guests({ ...this.#options, extraHandlers, host: this.#leading }, guests);
+      this.#guests = new Guests({ ...this.#options, host: this.#leading }, guests);
       logger.log("info", "PD leads", { stores: persisted.stores.length, regions: persisted.regions.length });
       this.#leading.members.step();
       this.onGroupChange();

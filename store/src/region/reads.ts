@@ -284,19 +284,14 @@ function executeRead(
   if (!region.intents.isEmpty && waitsForIntents(region, pending)) return undefined;
   if (read.snapshot !== null) return readWithStamp(region, pending, read.snapshot, expiryFilter);
   switch (read.kind) {
-    case ReadKind.READ_GET: {
-      const value = readValue(region, DATA, read.key, expiryFilter);
-      sink.onValuesRead?.(value?.length ?? 0);
-      countRead(region, read.key, value);
-      return { value: value ?? null, exists: value !== undefined };
-    }
+    case ReadKind.READ_GET:
     case ReadKind.READ_CONTAINS_KEY:
     case ReadKind.READ_TTL: {
       const value = readValue(region, DATA, read.key, expiryFilter);
       sink.onValuesRead?.(value?.length ?? 0);
       countRead(region, read.key, value);
-      const featureLevel = read.withFeatureLevel ? region.context.featureLevel : undefined;
-      return { exists: value !== undefined, ttlMs: expiryFilter.ttlMs, featureLevel };
+      const exists = value !== undefined;
+      return read.kind === ReadKind.READ_GET ? { value: value ?? null, exists } : { exists, ttlMs: expiryFilter.ttlMs };
     }
     case ReadKind.READ_RESERVE:
     case ReadKind.READ_RESERVED_KEYS:

@@ -145,13 +145,11 @@ export class PdClient {
   }
 
   #channel(address: string): RpcChannel {
-    let channel = this.#channels.get(address);
-    if (channel === undefined) {
-      channel = this.#env.net.connect(address);
-      this.#channels.set(address, channel);
+    return this.#channels.getOrInsertComputed(address, () => {
+      const channel = this.#env.net.connect(address);
       this.#openedMs.set(channel, this.#env.clock.monotonicMs());
-    }
-    return channel;
+      return channel;
+    });
   }
 
   #isRetryable(error: RheaError): boolean {

@@ -187,11 +187,7 @@ function isWithin(route: Route, piece: Piece): boolean {
 function partition<P extends Piece>(pieces: readonly P[], ctx: CallContext, work: FanOutWork<P>): P[][] {
   const byRoute = new Map<Route | undefined, P[][]>();
   const add = (route: Route | undefined, piece: P): void => {
-    const parts = byRoute.get(route);
-    if (parts === undefined) {
-      byRoute.set(route, [[piece]]);
-      return;
-    }
+    const parts = byRoute.getOrInsertComputed(route, () => []);
     const last = parts[parts.length - 1];
     if (last !== undefined && last.length < (work.maxPieces ?? Infinity)) last.push(piece);
     else parts.push([piece]);

@@ -332,18 +332,13 @@ export class StaleDiskCheck {
       if (decision.kind === "admitted") {
         if (this.#ensureRecorded()) this.#begin(groupId, begin);
       } else {
-        for (const storeId of decision.stores) {
-          const groups = groupsByStore.get(storeId);
-          if (groups === undefined) groupsByStore.set(storeId, [groupId]);
-          else groups.push(groupId);
-        }
+        for (const storeId of decision.stores) groupsByStore.getOrInsert(storeId, []).push(groupId);
       }
     }
     for (const storeId of this.#pendingStores()) groupsByStore.set(storeId, []);
     if (this.#isRecorded && this.#isProvisional && this.#isFullyConfirmed()) this.#record(false);
     for (const [storeId, groupIds] of groupsByStore) {
-      let probe = this.#probes.get(storeId);
-      if (probe === undefined) this.#probes.set(storeId, (probe = { isInFlight: false, retries: 0, timer: undefined }));
+      const probe = this.#probes.getOrInsert(storeId, { isInFlight: false, retries: 0, timer: undefined });
       const isSkipped = probe.isInFlight || probe.timer !== undefined || this.#confirmed.has(storeId);
       if (!isSkipped && storeId !== 0) void this.#runProbe(storeId, groupIds, probe);
     }

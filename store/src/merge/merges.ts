@@ -113,13 +113,11 @@ export class Merges implements RegionMerges {
   reconcile(region: Region): Promise<string | undefined> | undefined {
     const { mergeState } = region;
     if (mergeState === undefined || mergeState.state === "frozen" || !region.isLeader) return this.#drives.get(region);
-    let driven = this.#drives.get(region);
-    if (driven === undefined) {
+    return this.#drives.getOrInsertComputed(region, () => {
       const work = drive(this.#store, region, mergeState).finally(() => this.#drives.delete(region));
       this.#store.destroyer.inBackground(work);
-      this.#drives.set(region, (driven = work.catch(() => undefined)));
-    }
-    return driven;
+      return work.catch(() => undefined);
+    });
   }
 
   /** Called once a second, with the regions that have changed or have a merge state. */

@@ -123,14 +123,12 @@ export class OtherStores {
   }
 
   #connect(address: string): Connection {
-    let connection = this.#channels.get(address);
-    if (connection === undefined) {
+    return this.#channels.getOrInsertComputed(address, () => {
       const { env, clusterId } = this.#options;
       const channel = env.net.connect(address);
       const storeId = identifyStore(channel, clusterId, { scheduler: env.scheduler, timeoutMs: RESPONSE_TIMEOUT_MS });
       storeId.catch(() => undefined); // nobody may be waiting
-      this.#channels.set(address, (connection = { channel, storeId }));
-    }
-    return connection;
+      return { channel, storeId };
+    });
   }
 }

@@ -1,6 +1,6 @@
 /** Keys and values as callers give them, turned into bytes and checked before anything is sent. */
 import { types } from "node:util";
-import { EMPTY_BYTES, RheaError, intersection, prefixEnd, quoteKey, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, intersection, prefixEnd, prefixRange, quoteKey, toLatin1 } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 
 /** A caller's {@link KeyRange} once it is encoded. */
@@ -93,7 +93,7 @@ export function encodeRange(range: KeyRange): { start: string; end: string } {
     const message = `range: start ${quoteKey(from)} is not below end ${quoteKey(to)} (the end is exclusive)`;
     throw new RheaError("INVALID_ARGUMENT", message);
   }
-  const withPrefix = { start: toLatin1(prefix), end: prefixEnd(toLatin1(prefix)) ?? "" };
+  const withPrefix = prefixRange(toLatin1(prefix));
   const { start, end } = intersection({ start: toLatin1(from), end: toLatin1(to) }, withPrefix);
   if (end === "" || start < end) return { start, end };
   const message = `range: no key with prefix ${quoteKey(prefix)} lies between start and end, which are whole keys`;

@@ -34,7 +34,15 @@ export { Closers, withClosers } from "./closers.js";
 export { clusterIdFrom, randomClusterId } from "./cluster-id.js";
 export { deferred, type Deferred } from "./deferred.js";
 export { TransientMap, TransientSet } from "./transient.js";
-export { coversRange, intersection, overlaps, prefixEnd, subtractRanges, type KeyRange } from "./key-range.js";
+export {
+  coversRange,
+  intersection,
+  overlaps,
+  prefixEnd,
+  prefixRange,
+  subtractRanges,
+  type KeyRange,
+} from "./key-range.js";
 export { GRPC_PREFIX_BYTES, MessageAssembler, withGrpcPrefix } from "./grpc-framing.js";
 export { firstWhere } from "./first-where.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";

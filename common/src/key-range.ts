@@ -42,3 +42,8 @@ export function prefixEnd(prefix: string): string | undefined {
   while (last >= 0 && prefix.charCodeAt(last) === 255) last--;
   return last < 0 ? undefined : prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
 }
+
+/** The keys that begin with `prefix` (Latin-1). */
+export function prefixRange(prefix: string): KeyRange {
+  return { start: prefix, end: prefixEnd(prefix) ?? "" };
+}

@@ -2,7 +2,7 @@
  * Sums up keys and bytes by prefix. The stores' samples show the large prefixes at once, and the stores count what lies
  * between those, as far as that is quick (docs/internals/usage.md).
  */
-import { RheaError, fromLatin1, intersection, prefixEnd, toLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, intersection, prefixRange, toLatin1 } from "@rhea/common";
 import { ReadKind, groupsOf, type Extent, type Grouping, type UsageRun } from "@rhea/proto";
 import { encodeBound, encodeRange, keyAfter, type Key, type Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
@@ -122,8 +122,7 @@ function runOf({ firstKey, lastKey, keys, bytes }: UsageRun, grouping: Grouping,
   const figures = { groups, keys, bytes, isEstimate };
   // Keys above the lowest level lie between those of other groups, so their group has no range of its own.
   if (groups.length < grouping.depth) return { ...figures, start: first, end: keyAfter(toLatin1(lastKey)) ?? "" };
-  const start = groups.at(-1) ?? first.slice(0, grouping.prefixBytes);
-  return { ...figures, start, end: prefixEnd(start) ?? "" };
+  return { ...figures, ...prefixRange(groups.at(-1) ?? first.slice(0, grouping.prefixBytes)) };
 }
 
 /** In key order, with the runs that pages or regions have divided as one. */

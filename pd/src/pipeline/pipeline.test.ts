@@ -23,7 +23,8 @@ function setUp(before: Record<string, HeartbeatHandler> = {}) {
     sendDestroy: (storeId, region, peerId) => destroyed.push(`${storeId}: ${peerId} by confVer ${region.confVer}`),
     takeOrphanPeers: () => claims.splice(0),
   });
-  for (const handler of handlers.flatMap((one) => [before[one.name] ?? [], one].flat())) pipeline.registerHandler(handler);
+  for (const handler of handlers.flatMap((one) => [before[one.name] ?? [], one].flat()))
+    pipeline.registerHandler(handler);
   const report = (descriptor: RegionDescriptor, storeId: number, term = 6) => {
     const leader = descriptor.peers.find((peer) => peer.storeId === storeId) ?? null;
     const stats = overWire(RegionStats, { region: regionToProto(descriptor), leader, term });
@@ -63,7 +64,9 @@ describe("HeartbeatPipeline", () => {
   }))
     it(`stores no region with ${what} that has passed validation`, () => {
       let isBroken = false;
-      const handle = (one: RegionReport) => void (isBroken && (one.newer = newer));
+      const handle = (one: RegionReport): undefined => {
+        if (isBroken) one.newer = newer;
+      };
       const { report, saved, failures, cluster } = setUp({ persist: { name: "bug", handle } });
       report(base, 1);
       isBroken = true;

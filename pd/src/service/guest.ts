@@ -16,10 +16,7 @@ import { Coordinator } from "./coordinator.js";
 const RETRY = { firstMs: 100, maxMs: 30_000 } as const;
 
 /** What all guests of one leadership share. */
-export interface GuestOptions extends Pick<
-  CoordinatorOptions,
-  "clock" | "scheduler" | "logger" | "self" | "plugins"
-> {
+export interface GuestOptions extends Pick<CoordinatorOptions, "clock" | "scheduler" | "logger" | "self" | "plugins"> {
   readonly metadata: MetadataStore;
   readonly host: Coordinator;
 }

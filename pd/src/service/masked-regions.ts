@@ -2,8 +2,8 @@
  * The region map as a caller may see it. For a user, no answer depends on where a key lies between two of its grants,
  * or the user could search for a hidden boundary.
  */
-import { intersection, overlaps, prefixEnd, toLatin1, type Caller } from "@rhea/common";
-import { RouteMask, type Grant } from "@rhea/proto";
+import { intersection, overlaps, prefixRange, toLatin1, type Caller } from "@rhea/common";
+import { RouteMask } from "@rhea/proto";
 import type { ClusterView, RegionView } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
 
@@ -13,12 +13,7 @@ export function regionsFor(coordinator: Coordinator, caller: Caller | undefined)
   const { regions, settings } = coordinator.cluster;
   if (caller?.role !== "client") return regions;
   const grants = settings.users.find(({ name }) => name === caller.name)?.grants ?? [];
-  return maskRegions(regions, new RouteMask(grants.map(rangeOf)));
-}
-
-function rangeOf({ prefix }: Grant) {
-  const start = toLatin1(Buffer.from(prefix));
-  return { start, end: prefixEnd(start) ?? "" };
+  return maskRegions(regions, new RouteMask(grants.map(({ prefix }) => prefixRange(toLatin1(Buffer.from(prefix))))));
 }
 
 /** Only `find` returns placeholders. */

@@ -2,7 +2,7 @@
  * Adds up what the regions' leaders report of users' prefixes, and tells the stores who is over its quota
  * (docs/internals/usage.md). Nothing here is persisted: a new leader learns it from the first heartbeats.
  */
-import { prefixEnd, toLatin1 } from "@rhea/common";
+import { prefixRange, toLatin1 } from "@rhea/common";
 import {
   SAMPLED_PREFIX_BYTES,
   isOverQuota,
@@ -80,8 +80,7 @@ export class UsageTracker {
   }
 
   #totalOf(prefix: string): Total {
-    const start = toLatin1(Buffer.from(prefix));
-    const end = prefixEnd(start) ?? "";
+    const { start, end } = prefixRange(toLatin1(Buffer.from(prefix)));
     const total = { keys: 0, bytes: 0, isPartial: false };
     let coveredTo: string | undefined = start;
     for (const region of this.#pd.cluster.regions.scan(start, end, Infinity)) {

@@ -2,7 +2,7 @@
  * The key layout in the storage engine (docs/internals/formats.md): one namespace byte, then the user key. Keys carry
  * no region id, so a split moves no data. Store-local keys use big-endian ids.
  */
-import type { KeyRange } from "@rhea/common";
+import { prefixRange, type KeyRange } from "@rhea/common";
 import { ROW_KINDS } from "@rhea/proto";
 
 /** The store's own records. */
@@ -70,14 +70,9 @@ function idAt(key: string, at: number): number {
   return id;
 }
 
-/** The least string above every one that begins with `prefix`, whose last char must be below 0xff. */
-function prefixEnd(prefix: string): string {
-  return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
-}
-
 /** A user range [start, end) within a namespace; an empty `end` is the end of the namespace. */
 export function namespaceRange(namespace: string, start: string, end: string): KeyRange {
-  return { start: namespace + start, end: end === "" ? prefixEnd(namespace) : namespace + end };
+  return { start: namespace + start, end: end === "" ? prefixRange(namespace).end : namespace + end };
 }
 
 /** Key of a region's record. */
@@ -120,18 +115,18 @@ export function expiryRunsRange(fromId: number, toId: number): KeyRange {
 /** How long this store has run, over all its starts. */
 export const RUNNING_TIME_KEY = `${LOCAL}o`;
 
-export const REGION_RANGE = { start: REGION, end: prefixEnd(REGION) } as const;
+export const REGION_RANGE: KeyRange = prefixRange(REGION);
 /** The size sample. Each key is `start` and an engine key. */
-export const SAMPLE_RANGE = { start: `${LOCAL}z`, end: prefixEnd(`${LOCAL}z`) } as const;
-export const BATCH_MARKER_RANGE = { start: BATCH_MARKER, end: prefixEnd(BATCH_MARKER) } as const;
-export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDING_CLEAR) } as const;
-export const RANGE_TOMBSTONE_RANGE = { start: RANGE_TOMBSTONE, end: prefixEnd(RANGE_TOMBSTONE) } as const;
-export const CHANGE_LOG_RANGE = { start: CHANGE_LOG, end: prefixEnd(CHANGE_LOG) } as const;
-export const EXPIRY_INDEX_RANGE = { start: EXPIRY_INDEX, end: prefixEnd(EXPIRY_INDEX) } as const;
+export const SAMPLE_RANGE: KeyRange = prefixRange(`${LOCAL}z`);
+export const BATCH_MARKER_RANGE: KeyRange = prefixRange(BATCH_MARKER);
+export const PENDING_CLEAR_RANGE: KeyRange = prefixRange(PENDING_CLEAR);
+export const RANGE_TOMBSTONE_RANGE: KeyRange = prefixRange(RANGE_TOMBSTONE);
+export const CHANGE_LOG_RANGE: KeyRange = prefixRange(CHANGE_LOG);
+export const EXPIRY_INDEX_RANGE: KeyRange = prefixRange(EXPIRY_INDEX);
 /** All records of retained data. */
-export const RETAINED_RANGE = { start: RETAINED, end: prefixEnd(RETAINED) } as const;
+export const RETAINED_RANGE: KeyRange = prefixRange(RETAINED);
 /** All store-local records. Each has a version and checksum header. */
-export const LOCAL_RANGE = { start: LOCAL, end: prefixEnd(LOCAL) } as const;
+export const LOCAL_RANGE: KeyRange = prefixRange(LOCAL);
 /** The rows that `rheactl offline data verify` can decode. For other records it verifies only the checksum. */
 export const KNOWN_RANGES: readonly KeyRange[] = [
   ...USER_NAMESPACES,
@@ -148,7 +143,7 @@ export const KNOWN_RANGES: readonly KeyRange[] = [
   RESTORE_GATE_KEY,
   PRIMARY_CHECK_KEY,
   SKIPPED_REVISIONS_KEY,
-].map((prefix) => ({ start: prefix, end: prefixEnd(prefix) }));
+].map(prefixRange);
 /** All sessions of the retained data with this `id`. */
 export function retainedSessionRange(id: number): KeyRange {
   return { start: RETAINED_SESSION + bigEndian(id), end: RETAINED_SESSION + bigEndian(id + 1) };

@@ -1,5 +1,5 @@
 /** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
-import { isInRange, prefixEnd, toLatin1, type KeyRange } from "@rhea/common";
+import { isInRange, prefixRange, toLatin1, type KeyRange } from "@rhea/common";
 import {
   CommandKind,
   RECORD_PREFIX,
@@ -116,5 +116,5 @@ function hasRange(spans: readonly KeyRange[], { key, endKey }: Pick<Read, "key" 
 
 function spansOf(grants: readonly Grant[]): readonly KeyRange[] {
   const prefixes = grants.map(({ prefix }) => toLatin1(Buffer.from(prefix)));
-  return new RangeSet(prefixes.map((start) => ({ start, end: prefixEnd(start) ?? "" }))).ranges;
+  return new RangeSet(prefixes.map(prefixRange)).ranges;
 }

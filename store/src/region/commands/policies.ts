@@ -1,5 +1,5 @@
 /** Validates the commands that change policies and stored history. `../policies` and `../history` apply them. */
-import { EMPTY_BYTES, RheaError, coversRange, prefixEnd, toLatin1, type KeyRange } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, coversRange, prefixRange, toLatin1, type KeyRange } from "@rhea/common";
 import {
   CommandKind,
   HISTORY_LEVEL,
@@ -26,8 +26,7 @@ export const policyIn = ({ value }: Command): KeyPolicy => decode(KeyPolicy, val
 
 /** UTF-8 has no byte 0xff, so a prefix always has an end. */
 function rangeUnder(prefix: string): KeyRange {
-  const start = toLatin1(Buffer.from(prefix));
-  return { start, end: prefixEnd(start) ?? "" };
+  return prefixRange(toLatin1(Buffer.from(prefix)));
 }
 
 function checkPolicy(policy: KeyPolicy | null, { key, endKey }: Command): void {

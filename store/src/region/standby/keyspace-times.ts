@@ -2,7 +2,7 @@
  * A keyspace's leases and revision samples hold times of its region's clock. Mirrored ones are of another cluster's,
  * and behind a fence nobody could renew a lease. Both therefore restart when the fence opens.
  */
-import { prefixEnd, yieldBeforeLongStep } from "@rhea/common";
+import { prefixRange, yieldBeforeLongStep } from "@rhea/common";
 import { ROW } from "@rhea/etcd";
 import { KeyspaceLease, KeyspaceRecord, keyspaceAt, toBytes } from "@rhea/proto";
 import { KEYSPACES } from "../../format/keys.js";
@@ -34,7 +34,7 @@ export async function restartedKeyspaceRows({ context, descriptor, revision, tim
     [ROW.record, restartSamples],
   ] as const) {
     const start = KEYSPACES + descriptor.start + kind;
-    for await (const slice of inSlices(context.overlay.iterate({ start, end: prefixEnd(start) ?? "" }), SLICE_ROWS)) {
+    for await (const slice of inSlices(context.overlay.iterate(prefixRange(start)), SLICE_ROWS)) {
       for (const { key, value } of slice)
         rows.push({
           key,

@@ -13,6 +13,7 @@ import { encodeIndex, historiesIn, openIndex } from "../state/saved-index.js";
 import { NO_END } from "../state/span.js";
 import { prefetchBatches } from "../state/version-prefetcher.js";
 import { perform, type Work } from "../work.js";
+import { readingAhead } from "./reading-ahead.js";
 
 /** A replica that loads more batches than this avoids leadership meanwhile. */
 const LONG_LOAD_SLICES = 16;
@@ -177,17 +178,9 @@ export class IndexLoader {
   async #loadRows(range: RowRange): Promise<void> {
     const { group, state } = this.#replica;
     const iterator = group.rows.scan("", range);
-    let next = this.#replica.nextRows(iterator, "apply");
-    try {
-      for (let rows: readonly Row[]; (rows = await next).length > 0;) {
-        // Another thread reads the next rows while these are indexed.
-        next = this.#replica.nextRows(iterator, "apply");
-        for (const row of rows) state.restore(row);
-        this.#noteSlice();
-      }
-    } finally {
-      await Promise.allSettled([next]);
-      await iterator.close();
+    for await (const rows of readingAhead(iterator, () => this.#replica.nextRows(iterator, "apply"))) {
+      for (const row of rows) state.restore(row);
+      this.#noteSlice();
     }
   }
 

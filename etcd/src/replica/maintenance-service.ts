@@ -32,6 +32,7 @@ import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
 import { withRangeSlot } from "./kv-service.js";
+import { readingAhead } from "./reading-ahead.js";
 import type { Replica } from "./replica.js";
 import { RECORD_COST } from "./write-cost.js";
 
@@ -281,8 +282,7 @@ function imageOf(replica: Replica, iterators: RowIterator[]): Image {
     async *versions() {
       const iterator = iterators.pop();
       if (iterator === undefined) throw new RangeError("an image is read twice at most");
-      for (let rows = await replica.nextRows(iterator); rows.length > 0; rows = await replica.nextRows(iterator))
-        yield rows.map(versionOfRow);
+      for await (const rows of readingAhead(iterator, () => replica.nextRows(iterator))) yield rows.map(versionOfRow);
     },
   };
 }

@@ -79,13 +79,17 @@ export function* range(
   const revision = request.revision > 0 ? request.revision : current;
   const limit = request.limit > 0 ? request.limit : Infinity;
   const enough = request.countOnly ? 0 : needsFullScan(request) ? Infinity : limit + 1;
+  // The usual list needs no object for each key, which would survive into the old generation.
+  const isPlain = !needsFullScan(request) && request.sortTarget === SortTarget.BY_KEY && !request.keysOnly;
   let found: Found[] = [];
   let count = 0;
   yield* eachLive(state, span, revision, (key, version) => {
     if (++count > enough) return false;
-    if (passesFilters(request, version)) found.push({ key, version });
+    if (isPlain && count <= limit) reply.field(FIELD.kvs, version);
+    else if (!isPlain && passesFilters(request, version)) found.push({ key, version });
     return true;
   });
+  const hasMore = isPlain ? Math.min(count, enough) > limit : found.length > limit;
   if (count > enough && !span.isSingle) count = yield* state.index.count(span, revision);
   if (found.length > 1) found = yield* inOrder(state, request, found);
   const shouldYield = keyCounter();
@@ -100,7 +104,7 @@ export function* range(
     else for (const { version } of some) reply.field(FIELD.kvs, version);
     if (isStepOver) yield;
   }
-  reply.number(FIELD.more, Number(found.length > limit));
+  reply.number(FIELD.more, Number(hasMore));
   reply.number(FIELD.count, count);
 }
 

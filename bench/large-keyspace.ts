@@ -15,7 +15,13 @@ import { number, refuse, row, say, sayMachine, wholeNumber } from "./report.js";
 const QUOTA_BYTES = 8 * 2 ** 30;
 const RESTART_LIMIT_MS = 600_000;
 /** Rhea's time, as a multiple of etcd's. */
-const GOALS = { list: 1.5, restart: 0.8, "list after the restart": 2, "updates of 32 KiB": 1.25 } as const;
+const GOALS = {
+  list: 1.5,
+  snapshot: 1.11,
+  restart: 0.67,
+  "list after the restart": 1.25,
+  "updates of 32 KiB": 1.25,
+} as const;
 
 const text = (value: string) => ({ type: "string", default: value }) as const;
 const { values: flags } = parseArgs({
@@ -42,7 +48,7 @@ interface Run {
 /** Returns a function that runs a phase of etcd/load/objects, and resolves to its seconds. */
 function phasesOf({ program, subject: { endpoints } }: Run, count: number, valueBytes: number) {
   const common = [`-endpoints=${endpoints.join()}`, `-objects=${count}`, `-value-size=${valueBytes}`];
-  return async (phase: "load" | "update" | "list" | "compact"): Promise<number> =>
+  return async (phase: "load" | "update" | "list" | "compact" | "snapshot"): Promise<number> =>
     Number((await promisify(execFile)(program, [...common, `-phase=${phase}`])).stdout);
 }
 
@@ -70,6 +76,7 @@ const PARTS: Readonly<Record<string, (run: Run) => Promise<void>>> = {
       if (round === age) await run.record("list", () => phase("list"));
       await phase("compact");
     }
+    await run.record("snapshot", () => phase("snapshot"));
     await run.record("restart", () => timeRestart(run.subject));
     await run.record("list after the restart", () => phase("list"));
   },

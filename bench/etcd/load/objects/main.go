@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"flag"
 	"fmt"
+	"io"
 	"log"
 	random "math/rand/v2"
 	"strings"
@@ -103,6 +104,8 @@ func main() {
 		o.write(ctx, o.count/2, func(int) int { return random.IntN(o.count) })
 	case "list":
 		o.list(ctx)
+	case "snapshot":
+		must(io.Copy(io.Discard, must(client.Snapshot(ctx))))
 	case "compact":
 		must(client.Compact(ctx, must(client.Get(ctx, prefix)).Header.Revision, clientv3.WithCompactPhysical()))
 	default:

@@ -284,7 +284,7 @@ export interface ErrorDetails {
   readonly isOnlyCopy?: boolean;
   /** For CORRUPTION: the backup object does not exist. In a replicated bucket it may still arrive. */
   readonly isMissing?: boolean;
-  /** The store must be replaced: this is the message without that advice. See {@link lostStore}. */
+  /** The store must be replaced: this is the message without that advice. See `lostStore`. */
   readonly storeLoss?: string;
   /** For POLICY_VIOLATION: the key and the rule that refuses its value, without anything from the value. */
   readonly brokenRule?: string;

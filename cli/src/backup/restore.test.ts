@@ -26,7 +26,7 @@ async function restore(
   const values = new Map<string, Buffer>([["a-later", Buffer.from("1")], ...more]);
   const client = {
     ...fakeClient(values),
-    scan: async ({ prefix = "" }) =>
+    scan: async ({ prefix = Buffer.alloc(0) }) =>
       (emptyScans-- > 0 ? [] : [...values])
         .filter(([key]) => key.startsWith(String(prefix)))
         .map(([key, value]) => ({ key: Buffer.from(key), value })),

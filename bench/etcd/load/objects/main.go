@@ -87,7 +87,7 @@ func main() {
 	endpoints := flag.String("endpoints", "", "host:port,host:port,...")
 	count := flag.Int("objects", 250_000, "number of objects")
 	size := flag.Int("value-size", 4096, "bytes")
-	phase := flag.String("phase", "", "load | update (one put for every two objects) | list | compact")
+	phase := flag.String("phase", "", "load | update (one put for every two objects) | list | compact | snapshot")
 	flag.Parse()
 
 	noise := make([]byte, 4<<20+*size)

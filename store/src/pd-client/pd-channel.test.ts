@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RheaError, silentLogger, type Net } from "@rhea/common";
+import { RheaError, silentLogger, unknownCall, type Net } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { PdChannel } from "./pd-channel.js";
@@ -15,7 +15,7 @@ function channelTo(answer: (address: string) => unknown) {
 describe("the store's channel to PD", () => {
   for (const [what, error] of [
     ["another cluster's PD", new RheaError("CLUSTER_MISMATCH", "this PD serves cluster 6")],
-    ["no PD at all", new RheaError("VERSION_UNSUPPORTED", "x: the other side does not know this call")],
+    ["no PD at all", unknownCall("x")],
   ] as const) {
     it(`looks at the other addresses, again and again, when ${what} answers at one`, async () => {
       const asked: string[] = [];
@@ -27,9 +27,9 @@ describe("the store's channel to PD", () => {
       });
       let info: { readonly clusterId: number } | undefined;
       const calling = pd.call(PdMethods.ClusterInfo, {}, 60_000).then((answer) => (info = answer));
-      while (asked.length < 4) await time.advance(200);
+      await time.until("two rounds of both addresses", () => asked.length >= 4);
       isBack = true;
-      while (info === undefined) await time.advance(200);
+      await time.until("an answer", () => info !== undefined);
       await calling;
       assert.deepEqual(asked.slice(0, 4), ["a:1", "b:1", "a:1", "b:1"]);
     });

@@ -32,7 +32,7 @@ describe("the audit log's classification", () => {
     });
     assert.deepEqual(
       silent.map(([name]) => name),
-      ["CMD_KEEP_LEASE", "CMD_RENEW", "CMD_CLAIM", "CMD_NOOP"],
+      ["CMD_KEEP_LEASE", "CMD_RENEW", "CMD_NOOP"],
     );
   });
 

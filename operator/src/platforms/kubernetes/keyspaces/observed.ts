@@ -40,6 +40,8 @@ export interface ObservedCluster {
   readonly isStandby: boolean;
   /** It is between two roles and may serve again, so a deletion waits for the outcome. */
   readonly isSwitching: boolean;
+  /** Of a standby that follows a primary: the Unix time of the last restore point that it has applied. */
+  readonly appliedMs: number | undefined;
   /** It is or has a standby, so its data may name the objects of the other cluster as owners. */
   readonly isMirrored: boolean;
   /** Whether the Service leads to any store. */
@@ -196,6 +198,7 @@ export function observeCluster(
 ): ObservedCluster {
   const { desired, identity, pods } = objects;
   const gate = gateOf(objects.object.spec, objects.object.status?.conditions);
+  const { role = "", appliedTime } = objects.object.status?.standby ?? {};
   return {
     isEtcdEnabled: desired.etcd !== undefined,
     // From the spec, because disabling etcd does not withdraw permission.
@@ -204,7 +207,8 @@ export function observeCluster(
     isPaused: areTeamsPaused(objects, wallMs),
     isRestoring: !["open", "standby", "drill"].includes(gate),
     isStandby: gate === "standby",
-    isSwitching: gate === "standby" && !["Standby", "Fenced"].includes(objects.object.status?.standby?.role ?? ""),
+    isSwitching: gate === "standby" && !["Standby", "Fenced"].includes(role),
+    appliedMs: role === "Standby" && appliedTime !== undefined ? Date.parse(appliedTime) : undefined,
     isMirrored: objects.object.status?.standby !== undefined,
     hasRestoreFrom: objects.object.spec.restoreFrom !== undefined,
     hasEndpoint: [...pods.store.values()].some(

@@ -35,6 +35,9 @@ import { checkClientCa, clientChanges } from "./plan-clients.js";
 import { planWhilePaused } from "./plan-paused.js";
 import { secretConflictOf, planSecrets, planRenewals, checkRevocation } from "./plan-secrets.js";
 
+/** The time that a primary's operator gets to revoke access after the same deletion there. */
+const PRIMARY_REVOKES_MS = 10_000;
+
 /** Returns the next step, or the Ready condition if there is none. */
 export function planKeyspace(observed: ObservedKeyspace): Step | Readiness {
   const next =
@@ -84,6 +87,7 @@ function refusalOf({ object, isTeam }: ObservedKeyspace, cluster: ObservedCluste
 /** Issues the Secrets, so that clients can be deployed before a promotion. The keyspace is adopted after it. */
 function planOnStandby(observed: ObservedKeyspace, cluster: ObservedCluster): Step | Readiness {
   const { spec } = observed.object;
+  if (!hasFinalizer(observed.object)) return { kind: "addFinalizer", id: undefined };
   return (
     planSecrets(observed, cluster) ??
     checkClientCa(spec) ??
@@ -259,6 +263,9 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
     return { kind: "removeFinalizer", warning };
   }
   if (cluster.isSwitching) return readiness("Preparing", "its deletion waits until the cluster has changed its role");
+  // A lost primary revokes nothing, so the object must stay until the failover.
+  if ((cluster.appliedMs ?? Infinity) < Date.parse(object.metadata?.deletionTimestamp ?? "") + PRIMARY_REVOKES_MS)
+    return readiness("Preparing", "its deletion waits until the standby has applied a later point, or is promoted");
   if (cluster.isStandby)
     return {
       kind: "removeFinalizer",
@@ -275,6 +282,7 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
   const { info } = lookup;
   // The id annotation does not prove ownership, because a copied manifest has it too.
   const isOurs = info.id === object.status?.id || info.owner === ownerText(object);
+  if (!isOurs && cluster.isMirrored && isRestoredCopy(object, cluster, info)) return revoke(info);
   if (!isOurs || info.state === KeyspaceState.KEYSPACE_DELETING) return { kind: "removeFinalizer" };
   if (
     object.spec.deletionPolicy === "Delete" ||

@@ -40,6 +40,32 @@ describe("a RheaKeyspace of a standby", () => {
     assert.deepEqual([await fixture.reconcile(), fixture.info?.settings?.clientCas?.certificates], ["released", []]);
   });
 
+  describe("that is deleted", () => {
+    async function deleted() {
+      const fixture = await new KeyspaceFixture().start({ deletionPolicy: "Delete" });
+      fixture.setRole("Standby", "2000-01-01T00:00:00Z");
+      await fixture.reconcile();
+      await fixture.remove(KEYSPACES, "a");
+      assert.equal(await fixture.reconcile(), "Preparing");
+      return fixture;
+    }
+
+    it("goes once the primary has been seen alive since", async () => {
+      const fixture = await deleted();
+      fixture.setRole("Standby", "2100-01-01T00:00:00Z");
+      assert.deepEqual([await fixture.reconcile(), fixture.connects], ["released", 0]);
+    });
+
+    it("revokes access after a failover, and keeps the data", async () => {
+      const fixture = await deleted();
+      const settings = { clientCas: { certificates: [Buffer.from("the tenant's CA")] } };
+      fixture.info = infoOf({ id: 1, owner: MIRRORED.owner, settings });
+      fixture.setRole("Primary");
+      assert.equal(await fixture.reconcile(), "released");
+      assert.deepEqual([fixture.info.id, fixture.info.settings?.clientCas?.certificates], [1, []]);
+    });
+  });
+
   it("deletes nothing", async () => {
     const fixture = await new KeyspaceFixture().start({ deletionPolicy: "Delete" });
     await fixture.reconcile();

@@ -82,9 +82,9 @@ export class KeyspaceFixture {
   }
 
   /** Gives the cluster the status of one that is or has a standby. */
-  setRole(role: "Primary" | "Demoting" | "Standby"): void {
+  setRole(role: "Primary" | "Demoting" | "Standby", appliedTime?: string): void {
     const conditions = [{ type: "Primary", status: role === "Primary" ? "True" : "False" }];
-    this.api.edit(CLUSTERS, "demo", { status: { conditions, standby: { role } } });
+    this.api.edit(CLUSTERS, "demo", { status: { conditions, standby: { role, ...(appliedTime && { appliedTime }) } } });
   }
 
   async newCa(): Promise<string> {

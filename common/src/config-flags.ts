@@ -15,12 +15,18 @@ export function flagName(key: string): string {
   return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
+/** A part of commander's `Command`, which is an ES module that the CommonJS declarations cannot import. */
+interface FlagParser {
+  readonly options: readonly { readonly required: boolean; name(): string }[];
+  on(event: string, listener: (value: string) => void): unknown;
+}
+
 /**
  * Makes the command refuse a flag as the value of another. After `--flag $UNSET` the parser takes it for one, which
  * would drop a `--dry-run`, for example. `--flag=--value` is accepted. Call it before parsing `args`.
  */
 export function refuseFlagsAsValues(
-  command: Command,
+  command: FlagParser,
   args: readonly string[],
   code: "INVALID_ARGUMENT" | "INVALID_CONFIG",
   isFlag = (value: string): boolean => value.startsWith("--"),

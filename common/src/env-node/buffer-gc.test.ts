@@ -5,7 +5,6 @@ import { growingPercent } from "./buffer-gc.js";
 /** Runs `body` in a new process, and returns the number that it prints. */
 function measure(body: string): number {
   const script = `
-    import { GCProfiler } from "node:v8";
     import { freeBuffersEarly } from ${JSON.stringify(new URL("buffer-gc.ts", import.meta.url).href)};
     import { mock } from "node:test";
     mock.timers.enable({ apis: ["setTimeout"] });
@@ -54,14 +53,24 @@ describe("freeBuffersEarly @slow", function () {
     assert.ok(heldBytes < 32 << 20, `${heldBytes} bytes were held`);
   });
 
-  it("forces no collection of a large heap", () => {
-    const forced = measure(`
+  it("frees the buffers of a large heap without forcing a collection", () => {
+    const heldBytes = measure(`
       globalThis.index = Array.from({ length: 2_000_000 }, (_, revision) => ({ versions: [revision] }));
-      index.push(Buffer.allocUnsafeSlow(16 << 20));
-      const profiler = new GCProfiler();
-      profiler.start();
-      mock.timers.tick(128);
-      console.log(String(profiler.stop().statistics.length));`);
-    assert.equal(forced, 0);
+      gc();
+      const beganMs = performance.now();
+      const entries = new Promise((resolve) =>
+        new PerformanceObserver((list) => resolve(list.getEntries())).observe({ type: "gc" }));
+      let most = 0;
+      for (let row = 0; row < 2_048; row++) {
+        Buffer.allocUnsafeSlow(256 << 10);
+        if (row % 8 === 0) mock.timers.tick(128);
+        most = Math.max(most, process.memoryUsage().arrayBuffers);
+      }
+      await new Promise(setImmediate);
+      const { NODE_PERFORMANCE_GC_FLAGS_FORCED } = process.getBuiltinModule("perf_hooks").constants;
+      const flags = (await entries).filter(({ startTime }) => startTime > beganMs).map(({ detail }) => detail.flags);
+      const isUnforced = flags.length > 0 && flags.every((each) => (each & NODE_PERFORMANCE_GC_FLAGS_FORCED) === 0);
+      console.log(String(isUnforced ? most : NaN));`);
+    assert.ok(heldBytes < 32 << 20, `${heldBytes} bytes were held`);
   });
 });

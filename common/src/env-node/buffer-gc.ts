@@ -3,7 +3,7 @@
  * to 128 MiB of them only in a full collection, which marks the whole heap.
  */
 import { PerformanceObserver, constants } from "node:perf_hooks";
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 /** New buffers that start a minor collection. With fewer, more of those that calls still use would be promoted. */
@@ -13,6 +13,7 @@ const YOUNG_BUFFER_BYTES = 12 << 20;
  * elect new leaders, so larger heaps are left to V8, which marks in steps.
  */
 export const MAX_FORCED_HEAP_BYTES = 96 << 20;
+const FILLER_SLOTS = 4_096;
 const MIN_POLL_MS = 2;
 const MAX_POLL_MS = 128;
 
@@ -54,9 +55,10 @@ export function freeBuffersEarly(): void {
   const poll = (lastDelayMs: number): void => {
     const { external_memory: bytes, used_heap_size: heapBytes } = getHeapStatistics();
     const isBusy = Math.abs(bytes - lastBytes) > YOUNG_BUFFER_BYTES / 8;
-    // While V8 marks in steps, a forced collection would finish the marking in one pause.
-    if (bytes > lowBytes + YOUNG_BUFFER_BYTES && heapBytes <= MAX_FORCED_HEAP_BYTES && !isMarking()) {
-      gc({ type: "minor" });
+    if (bytes > lowBytes + YOUNG_BUFFER_BYTES) {
+      // While V8 marks in steps, a forced collection would finish the marking in one pause.
+      if (heapBytes <= MAX_FORCED_HEAP_BYTES && !isMarking()) gc({ type: "minor" });
+      else fillYoungGeneration();
       lowBytes = Infinity;
     }
     lastBytes = bufferBytes();
@@ -65,6 +67,16 @@ export function freeBuffersEarly(): void {
     setTimeout(poll, delayMs, delayMs).unref();
   };
   poll(MAX_POLL_MS);
+}
+
+/** Garbage that the compiler cannot optimize away. */
+const filler: unknown[][] = [];
+
+/** Has V8 start a minor collection as any allocation may, so that it goes on marking in steps. */
+function fillYoungGeneration(): void {
+  const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
+  for (let left = young?.space_available_size ?? 0; left >= 0; left -= 8 * FILLER_SLOTS)
+    filler[0] = new Array<unknown>(FILLER_SLOTS);
 }
 
 const bufferBytes = (): number => getHeapStatistics().external_memory;

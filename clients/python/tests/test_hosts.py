@@ -105,7 +105,7 @@ class ThreadTest(Case):
 
     def test_a_signal_handler_can_call_and_interrupt_at_any_moment(self):
         printed = self.program("""
-            import itertools, random
+            import random, warnings
             numbers, is_armed = [], False
             def handle(*_):
                 if is_armed:
@@ -115,6 +115,7 @@ class ThreadTest(Case):
                 for _ in range(100): numbers.append(kv.sequence(KEY).start)
             signal.signal(signal.SIGALRM, handle)
             sys.unraisablehook = lambda _: None  # an interrupt can hit a finalizer
+            warnings.filterwarnings("ignore", "coroutine .* was never awaited")  # or come before a first step
             threads = [threading.Thread(target=work) for _ in range(3)]
             for thread in threads: thread.start()
             for _ in range(60):

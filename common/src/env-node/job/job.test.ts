@@ -43,7 +43,8 @@ describe("a job", () => {
   });
 
   it("is waited for until the children of a stopped script have cleaned up", async () => {
-    const worker = `trap "echo saved; exit" TERM; echo $$; tail -f /dev/null & wait`;
+    // The child says the worker's pid, because one that started after the signal would stay.
+    const worker = `trap "echo saved; exit" TERM; sh -c "echo $$; exec tail -f /dev/null" & wait`;
     const { job, pid, closed } = await start(`timeout 600 sh -c '${worker}'; exit`);
     job.signal("SIGTERM");
     await job.drain(60_000);

@@ -131,7 +131,10 @@ async function runJob(job, prefix) {
 }
 
 function showProgress() {
-  const states = [...running].map((job) => `${job.name} (${totalsOf(job).passed} passed so far)`);
+  const states = [...running].map((job) => {
+    const totals = totalsOf(job);
+    return `${job.name} (${summaryOf(totals)} so far; now "${totals.running ?? "no test"}")`;
+  });
   console.log(`  ${process.uptime().toFixed(0)} s: running ${states.join(", ")}`);
 }
 

@@ -6,6 +6,7 @@ const Mocha = require("mocha");
 const { EVENT_RUN_END, EVENT_SUITE_BEGIN, EVENT_TEST_BEGIN, EVENT_TEST_PASS, EVENT_TEST_FAIL, EVENT_TEST_PENDING } =
   Mocha.Runner.constants;
 const SLOW_MS = 1_000;
+const LEFT_OPEN_MS = 5_000;
 /** Of what an error says, in the list of failures. */
 const WHY_LENGTH = 400;
 
@@ -67,6 +68,8 @@ module.exports = class ClosingLineReporter extends Mocha.reporters.Base {
       if (this.failures.length > 0) Mocha.reporters.Base.list(this.failures);
       writeTotals(undefined);
       console.log(`${passed} passed, ${failed} failed${skipped.length > 0 ? `, ${skipped.length} skipped` : ""}`);
+      // A failed test may have left a server open, which would keep this process and its report waiting.
+      if (failed > 0) setTimeout(() => process.exit(1), LEFT_OPEN_MS).unref();
     });
   }
 };

@@ -22,6 +22,15 @@ describe("the reporter", function () {
     assert.deepEqual(JSON.parse(readFileSync(totals, "utf8")), expected);
   });
 
+  it("ends a process in which a failed test has left a server open @slow", async () => {
+    const spec = inFolder("leaks.test.mjs");
+    const listen = `process.getBuiltinModule("net").createServer().listen(0, "127.0.0.1")`;
+    writeFileSync(spec, `it("leaks", () => { ${listen}; throw new Error("on purpose"); });`);
+    const { ok, output } = await runCommand(["mocha", spec], { env: { RHEA_TEST_TOTALS: "" } });
+    assert.equal(ok, false);
+    assert.match(output, /0 passed, 1 failed\n$/);
+  });
+
   it("counts a skipped test as failed where tools are required @slow", async () => {
     const spec = inFolder("skips.test.mjs");
     writeFileSync(spec, `it("needs a tool", function () { this.skip(); });`);

@@ -117,6 +117,7 @@ describe("a user's quota", function () {
     await lock.lock();
     const count = await fill(ads, "ads");
     assert.ok(count > 20, `refused after ${count} puts`);
+    await exceedFar(ads, "ads");
     await root.admin.addOperation({
       kind: "split",
       regionId: (await root.admin.regions({ prefix: "ads/" })).routes[0]!.region!.regionId,
@@ -140,7 +141,7 @@ describe("a user's quota", function () {
     await acceptsOnlyShorterValues(root, ads);
     const metrics = await metricsOf(cluster.address(PD, "status"), TOKEN);
     assert.match(metrics, /^rhea_pd_user_quota_used_ratio\{user="ads"\} [1-9]/m);
-    assert.equal((await ads.scan({ prefix: "ads/" })).length, count + 1);
+    assert.equal((await ads.scan({ prefix: "ads/" })).length, count + 2);
     await ads.renew("ads/lease", { ttlMs: WAIT_MS });
     assert.equal(await ads.lock("ads/lock", { leaseMs: WAIT_MS }).tryLock(), false);
     await lock.unlock();
@@ -152,6 +153,7 @@ describe("a user's quota", function () {
       ["other"],
     );
 
+    await ads.delete("ads/far-above");
     await ads.deleteRange({ prefix: "ads/data/" });
     await until("puts work again", () => isAccepted(ads.put("ads/a", "")), WAIT_MS);
   });

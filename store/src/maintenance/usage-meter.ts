@@ -1,20 +1,11 @@
 /** Measures the users' prefixes in the regions that this store leads, for PD (docs/internals/usage.md). */
-import type { KeyRange } from "@rhea/common";
 import type { Extent, RegionUsageInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, scanCostMs } from "../base/time-slices.js";
-import { namespaceRange } from "../format/keys.js";
 import { inSlices } from "../kv/engine.js";
 import { isSelected, weightOf } from "../overlay/key-sample.js";
 import type { Region } from "../region/region.js";
-import {
-  NAMESPACES,
-  PrefixUsage,
-  rangesOf,
-  usageOf,
-  type CountKind,
-  type UsagePart,
-} from "../region/size/prefix-usage.js";
+import { PrefixUsage, rangesOf, usageOf, type CountKind, type UsagePart } from "../region/size/prefix-usage.js";
 
 const SLICE_ROWS = 512;
 /** The fixed cost of a count. */
@@ -23,16 +14,6 @@ const BEGIN_COST_MS = 0.3;
 type Kind = CountKind | "large";
 /** The estimated time that each kind of count may take per second. */
 const BUDGET_MS: Record<Kind, number> = { first: 200, drifted: 15, changed: 10, large: 5 };
-
-/** Most regions have rows in only one, and an iterator for each of the others would be most of a count's cost. */
-async function namespacesInUse({ context, descriptor: { start, end } }: Region): Promise<string[]> {
-  const used: string[] = [];
-  for (const namespace of NAMESPACES) {
-    const iterator = context.kv.iterate(namespaceRange(namespace, start, end));
-    if ((await iterator.next(1).finally(() => iterator.close())).length > 0) used.push(namespace);
-  }
-  return used;
-}
 
 export class UsageMeter {
   readonly #env: StoreEnvironment;
@@ -126,14 +107,11 @@ export class UsageMeter {
     try {
       // Counts read the engine, because each scan of the overlay would cut its batch short.
       await overlay.flush();
-      const used = new Map<Region, Promise<string[]>>();
       for (const { region, part, take } of due) {
         if (this.#isClosed || this.#creditMs[kind] <= 0) return;
         if (!isDue(part) || region.size.usage?.parts.includes(part) !== true) continue;
         this.#countedAtMs.set(part, clock.monotonicMs());
-        const namespaces = await used.getOrInsertComputed(region, namespacesInUse);
-        const ranges = namespaces.map((namespace) => namespaceRange(namespace, part.range.start, part.range.end));
-        const { keys, bytes } = await this.#count(region, ranges, take, maybeYield);
+        const { keys, bytes } = await this.#count(region, part, take, maybeYield);
         this.#creditMs[kind] -= BEGIN_COST_MS + scanCostMs(keys, bytes);
       }
     } finally {
@@ -147,13 +125,13 @@ export class UsageMeter {
    */
   async #count(
     { context, size }: Region,
-    ranges: readonly KeyRange[],
+    part: UsagePart,
     take: (correction: Extent) => void,
     maybeYield: () => Promise<void>,
   ): Promise<Extent> {
     const found = { bytes: 0, keys: 0 };
     const correction = { bytes: 0, keys: 0 };
-    for (const range of ranges) {
+    for (const range of part.ranges) {
       for await (const slice of inSlices(context.kv.iterate(range), SLICE_ROWS)) {
         for (const { key, value } of slice) {
           const bytes = key.length + value.length;

@@ -18,7 +18,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   podSelector:
     matchLabels:
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 automountServiceAccountToken: true
 ---
 # Source: rhea/templates/crds.yaml
@@ -67,7 +67,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: rheabackups.rheakv.io
 spec:
   group: rheakv.io
@@ -224,7 +224,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: rheaclusters.rheakv.io
 spec:
   group: rheakv.io
@@ -4016,7 +4016,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: rheadata.rheakv.io
 spec:
   group: rheakv.io
@@ -4391,7 +4391,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: rheakeyspaces.rheakv.io
 spec:
   group: rheakv.io
@@ -4741,7 +4741,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: rheastores.rheakv.io
 spec:
   group: rheakv.io
@@ -4955,7 +4955,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: rheausers.rheakv.io
 spec:
   group: rheakv.io
@@ -5206,7 +5206,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 rules:
   - apiGroups: [""]
     resources: [namespaces, nodes, persistentvolumes]
@@ -5277,7 +5277,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -5293,7 +5293,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -5318,7 +5318,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -5340,7 +5340,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -5364,7 +5364,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -5382,7 +5382,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -5402,7 +5402,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -5423,7 +5423,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   type: ClusterIP
   selector:
@@ -5446,7 +5446,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -5464,7 +5464,7 @@ spec:
         app.kubernetes.io/instance: rhea
         app.kubernetes.io/name: rhea-operator
         app.kubernetes.io/part-of: rhea
-        app.kubernetes.io/version: 0.6.0
+        app.kubernetes.io/version: 0.7.0
     spec:
       serviceAccountName: rhea-operator
       automountServiceAccountToken: true
@@ -5478,11 +5478,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: rhea:0.6.0
+          image: rhea:0.7.0
           imagePullPolicy: IfNotPresent
           command: [rhea-operator]
           args:
-            - --default-image=rhea:0.6.0
+            - --default-image=rhea:0.7.0
             - --leader-election-namespace=$(POD_NAMESPACE)
             - --health-address=0.0.0.0:8081
             - --log-level=info
@@ -5549,4 +5549,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 8f777bd3afe1e4d9b9911b7b6cade340d7bb8bb30a80c31e985c597f742e4734
+# checksum: fa42581bd3020f9fafb3e466a7872777d5cbb8a89cfebf4bb4246a096ff91d90

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-const version = "0.6.0"
+const version = "0.7.0"
 
 // Config says how to reach the gateways. With a RheaUser's Secret at /var/run/rhea, no field is required.
 type Config struct {

@@ -1,2 +1,2 @@
 /** The version of this build, which every program reports. `npm version` writes it. */
-export const VERSION = "0.6.0";
+export const VERSION = "0.7.0";

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { inClone } from "./page.js";
 
 /** The last release of the feature level before. */
-const PREVIOUS_RELEASE = "242d56d42";
+const PREVIOUS_RELEASE = "843e9e1df";
 
 /** Its commit; undefined where the history does not reach back so far. */
 export function previousRelease(): string | undefined {

@@ -21,7 +21,7 @@ const CLUSTERS = join(
 const STORY_LIMIT_MS = 30 * 60_000;
 const TEST_LIMIT_MS = 5 * 60_000;
 /** The previous release. */
-const UPGRADE_FROM = process.env["RHEA_UPGRADE_FROM"] ?? "242d56d42";
+const UPGRADE_FROM = process.env["RHEA_UPGRADE_FROM"] ?? "843e9e1df";
 const OWN_NAME = /^rhea(\d+)$/;
 const ARE_TOOLS_REQUIRED = process.env.RHEA_REQUIRE_TOOLS === "true";
 

@@ -85,7 +85,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: app
-          image: rhea:0.6.0
+          image: rhea:0.7.0
           command: [node, /opt/rhea/app/app.mjs]
           startupProbe: # the kubelet cannot reach the pod's loopback address
             exec:

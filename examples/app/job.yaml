@@ -22,7 +22,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: put
-          image: rhea:0.6.0
+          image: rhea:0.7.0
           command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, put, app/greeting, hello]
           resources:
             requests: { cpu: 10m, memory: 64Mi }
@@ -35,7 +35,7 @@ spec:
             - { name: client, mountPath: /etc/rhea/client, readOnly: true }
       containers:
         - name: get
-          image: rhea:0.6.0
+          image: rhea:0.7.0
           command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, get, app/greeting]
           resources:
             requests: { cpu: 10m, memory: 64Mi }

@@ -6,7 +6,7 @@ metadata:
   labels:
     team: platform
 spec:
-  version: 0.6.0 # or image: registry.example/team/rhea:0.6.0
+  version: 0.7.0 # or image: registry.example/team/rhea:0.7.0
   imagePullPolicy: IfNotPresent
   imagePullSecrets:
     - name: registry

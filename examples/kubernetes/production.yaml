@@ -11,7 +11,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
-  image: registry.example/team/rhea:0.6.0
+  image: registry.example/team/rhea:0.7.0
   imagePullSecrets:
     - name: registry
   pd:

@@ -9,7 +9,7 @@ spec:
     seccompProfile: { type: RuntimeDefault }
   initContainers:
     - name: first-copy # the program starts only when the files are there
-      image: rhea:0.6.0
+      image: rhea:0.7.0
       command: [rheactl, sync, --prefix, billing/config/, --dir, /files, --once]
       securityContext: &restricted
         allowPrivilegeEscalation: false
@@ -20,7 +20,7 @@ spec:
         - { name: files, mountPath: /files }
     - name: sync # a sidecar, which keeps the files current
       restartPolicy: Always
-      image: rhea:0.6.0
+      image: rhea:0.7.0
       command: [rheactl, sync, --prefix, billing/config/, --dir, /files]
       resources:
         requests: { cpu: 10m, memory: 96Mi }
@@ -28,7 +28,7 @@ spec:
       volumeMounts: *mounts
   containers:
     - name: app # stands for your program: it prints a file every second, and has no credentials
-      image: rhea:0.6.0
+      image: rhea:0.7.0
       command:
         - node
         - --eval

@@ -10,7 +10,7 @@ import { RheaError } from "@rhea/common";
  * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all
  * stores and PD members (docs/internals/formats.md, Feature levels).
  */
-export const FEATURE_LEVEL = 14;
+export const FEATURE_LEVEL = 15;
 
 /** PD issues restore epochs, and stores refuse a superseded run. */
 export const RESTORE_EPOCH_LEVEL = 14;

@@ -18,7 +18,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: app
-          image: rhea:0.6.0
+          image: rhea:0.7.0
           command: [node, /opt/rhea/app/app.mjs]
           env:
             - { name: RHEA_CLUSTER_FILE, value: /etc/rhea/client/cluster.json }

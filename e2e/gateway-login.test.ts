@@ -194,9 +194,9 @@ describe("a gateway under TLS", function () {
     assert.match(await take("bob", "bob/other"), /IDEMPOTENCY_KEY_REUSED/);
   });
 
-  it("checks the grants of each call in a batch, and keeps each user's sessions apart", async () => {
-    const session = (seq: number) => `session:${"0".repeat(32)},${seq},1,${Date.now()}`;
+  it("checks the grants of each call in a batch", async () => {
     const statusesOf = async (user: string) => {
+      const session = (seq: number) => `session:${Buffer.alloc(20, user).toString("hex")},${seq},1,${Date.now()}`;
       const calls = [`${user}/batched`, "other/batched"].map((key, at) => `PUT /v1/kv/${key} 1 ${session(at + 1)}\nv`);
       const results = await text(await send("/v1/batch", { ...bearer(user), method: "POST" }, calls.join("")));
       return [0, 1].map((index) => new RegExp(`${index} (\\d{3}) \\d+[ \\n]`).exec(results)?.[1]);

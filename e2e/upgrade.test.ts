@@ -67,16 +67,6 @@ async function updateBesideRenewal(kv: RheaClient): Promise<void> {
   assert((await kv.ttl("a/session"))! > 600_000, "the renewal was undone");
 }
 
-/** The client of 0.5.0 deletes with an undefined `update`, and does not know `delete`. */
-function withImplicitDeletes(client: RheaClient): RheaClient {
-  const compareAndPutAll: RheaClient["compareAndPutAll"] = (entries, options) =>
-    client.compareAndPutAll(
-      entries.map(({ key, expect, update }) => ({ key, expect, update }) as never),
-      options,
-    );
-  return { ...client, compareAndPutAll };
-}
-
 describe("an upgrade from the feature level before", function () {
   this.timeout(600_000);
   const folder = mkdtempSync(join(tmpdir(), "rhea-upgrade-"));
@@ -184,7 +174,7 @@ describe("an upgrade from the feature level before", function () {
     await untilLevel(FEATURE_LEVEL - 1);
     const [previous, kv] = await connectBoth();
     for (const key of MIXED_BOUNDARIES) await split(key);
-    const mixed = await startMixedClients(withImplicitDeletes(previous), kv);
+    const mixed = await startMixedClients(previous, kv);
     await previous.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
     await kv.getSequence("z/used", 5);
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);

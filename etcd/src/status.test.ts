@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RelayEnd } from "@rhea/proto";
 import { outcomeOf } from "./replica-call.js";
-import { CODE, ERRORS, isOneOf, kindOfText } from "./status.js";
+import { ERRORS, isOneOf } from "./status.js";
 
 describe("a status from another store", () => {
   it("is recognized whatever its text", () => {
@@ -12,10 +12,5 @@ describe("a status from another store", () => {
         [error],
       );
     }
-  });
-
-  it("without a kind, as from 0.5.0, is known by its text", () => {
-    for (const error of Object.values(ERRORS)) assert.equal(kindOfText({ ...outcomeOf(error), kind: "" }), error.kind);
-    assert.equal(kindOfText({ code: CODE.unavailable, message: "rhea: another cause" }), "");
   });
 });

@@ -1,6 +1,6 @@
 /**
  * The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the
- * letter. Stores of 0.5.0 compare some of ours too.
+ * letter.
  */
 import { NOT_PRIMARY } from "@rhea/proto";
 import type { Status } from "./call.js";
@@ -143,10 +143,6 @@ export function isOneOf({ kind }: Status, ...errors: EtcdError[]): boolean {
 
 /** Whether etcd defines the status's text, which then is the code that its clients compare. */
 export const hasEtcdText = ({ message }: Status): boolean => message.startsWith("etcdserver:");
-
-/** The kind of a status that 0.5.0 has sent, whose stores know only texts. Those texts must therefore stay. */
-export const kindOfText = ({ message }: Status): string =>
-  Object.values(ERRORS).find((error) => error.message === message)?.kind ?? "";
 
 /** The refusal behind a watcher's `cancel_reason`, if it is one. etcd's protocol has only the text. */
 export function refusalOfWatcher(cancelReason: string): Status | undefined {

@@ -12,24 +12,13 @@ import { RheaError } from "@rhea/common";
  */
 export const FEATURE_LEVEL = 15;
 
-/** PD issues restore epochs, and stores refuse a superseded run. */
-export const RESTORE_EPOCH_LEVEL = 14;
-/** Regions have policies and the history of keys, and entries name their author. */
-export const HISTORY_LEVEL = 14;
-/** A leader refuses a command that would delete more because a field is unset. */
-export const EXPLICIT_DELETIONS_LEVEL = 14;
-/** A leader checks the prepare of a user that is over its quota. */
-export const QUOTA_PREPARES_LEVEL = 14;
-/** A sequence that lacks the requested numbers fails, and gives none. */
-export const EXHAUSTED_SEQUENCES_LEVEL = 14;
-
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored
  * data may be of lower levels, which only the folder `legacy` names.
  */
-export const MIN_LEVEL = 13;
+export const MIN_LEVEL = 14;
 /** The first release that supports {@link MIN_LEVEL}. */
-export const MIN_RELEASE = "0.5.0";
+export const MIN_RELEASE = "0.6.0";
 
 /** The refusal of a process below {@link MIN_LEVEL}, with the upgrade step. */
 export function tooOldError(process: string): RheaError {

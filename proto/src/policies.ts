@@ -65,7 +65,7 @@ interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** These calls need `HISTORY_LEVEL`. After a failure some regions may have changed, and they can be repeated. */
+/** After a failure some regions may have changed, and the calls can be repeated. */
 export interface PolicyCalls {
   /**
    * Whether all keys under its prefix have exactly this policy, or none if it asks for nothing. Needs a read grant for

@@ -1,13 +1,10 @@
 /** The kinds of replicated rows, which stores, their snapshots and backups share (docs/internals/formats.md). */
-import { HISTORY_LEVEL } from "./feature-level.js";
 
 interface RowKind {
   /** The first character of the engine key. Upper case is reserved for other records of stores and snapshots. */
   readonly prefix: Lowercase<string>;
   /** `resolved`: backups hold the rows, and a restore turns them into values. */
   readonly backup: "restored" | "resolved";
-  /** Stores below this feature level do not know the kind. */
-  readonly level?: number;
 }
 
 /** Snapshots hold every kind, and replica digests hash them in this order. */
@@ -16,10 +13,10 @@ export const ROW_KINDS = {
   /** The rows of etcd keyspaces, each under the start of its region's range. No user's command reaches them. */
   keyspaces: { prefix: "e", backup: "restored" },
   /** The versions of a key, all in one row. */
-  history: { prefix: "h", backup: "restored", level: HISTORY_LEVEL },
+  history: { prefix: "h", backup: "restored" },
   locks: { prefix: "k", backup: "restored" },
   /** What RheaData objects ask of ranges of keys, each under the start of its range. */
-  policies: { prefix: "p", backup: "restored", level: HISTORY_LEVEL },
+  policies: { prefix: "p", backup: "restored" },
   sequences: { prefix: "s", backup: "restored" },
   /** The locks and pending writes of cross-region transactions. */
   intents: { prefix: "t", backup: "resolved" },
@@ -39,9 +36,4 @@ export type RestoredKind = {
 export function rowPrefixes(...ways: RowKind["backup"][]): RowPrefix[] {
   const kinds = Object.values(ROW_KINDS).filter(({ backup }) => ways.includes(backup));
   return kinds.map(({ prefix }) => prefix).sort();
-}
-
-/** Whether a cluster at this feature level can have rows of the kind. */
-export function existsAt(prefix: RowPrefix, featureLevel: number): boolean {
-  return Object.values<RowKind>(ROW_KINDS).some((kind) => kind.prefix === prefix && (kind.level ?? 0) <= featureLevel);
 }

@@ -14,10 +14,9 @@ const POLL_MS = 500;
  */
 export async function whileClaimed<T>(
   dependencies: RestoreDependencies,
-  { scope, epoch }: { readonly scope: RestoreScope; readonly epoch: number | undefined },
+  { scope, epoch }: { readonly scope: RestoreScope; readonly epoch: number },
   work: () => Promise<T>,
 ): Promise<T> {
-  if (epoch === undefined) return work();
   const { admin } = dependencies.client;
   const { start, end } = targetRange(scope);
   await admin.claimRestore(epoch, { start: fromLatin1(start), end: fromLatin1(end) });

@@ -89,10 +89,6 @@ async function planFrom(
   let sequenceCount = 0;
   for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
   const warnings = [...source.warnings];
-  if (target.epoch === undefined)
-    warnings.push(
-      "this cluster is older than release 0.6.0, and cannot stop a stalled restore: end any other run first",
-    );
   if (newest.timeMs > nowMs + MAX_POINT_GAP_MS)
     warnings.push(
       `point ${newest.id} is dated in the future: this machine's clock is behind, or the backup's was ahead`,
@@ -169,7 +165,7 @@ export async function applyRestore(dependencies: RestoreDependencies, plan: Rest
   const [{ scope }, { epoch }] = [plan.request, plan.target];
   if (scope.kind !== "cluster") {
     const restored = await whileClaimed(dependencies, { scope, epoch }, () => writeAll(dependencies, plan));
-    if (epoch !== undefined) await admin.releaseRestore(epoch);
+    await admin.releaseRestore(epoch);
     return restored;
   }
   const { id } = plan.source.chosen.point;

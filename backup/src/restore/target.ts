@@ -5,7 +5,6 @@ import {
   KeyspaceState,
   NOT_CHECKED,
   NOT_PRIMARY,
-  RESTORE_EPOCH_LEVEL,
   STANDBY_GATE,
   awaitsPrimaryCheck,
   type ClusterInfoResponse,
@@ -15,8 +14,8 @@ import { targetPrefix, type RestoreScope } from "./request.js";
 
 export interface RestoreTarget {
   readonly info: ClusterInfoResponse;
-  /** Taken before the data was inspected. Undefined for a cluster of release 0.5.0, which has no epochs. */
-  readonly epoch: number | undefined;
+  /** Taken before the data was inspected. */
+  readonly epoch: number;
   /** Those within the scope, in any state. */
   readonly keyspaces: readonly KeyspaceInfo[];
   /** The point's id, if a cluster restore has begun and not finished. */
@@ -68,8 +67,7 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
 /** Throws if the cluster cannot take this restore, whatever its data. */
 export async function inspectTarget(client: RheaClient, scope: RestoreScope): Promise<RestoreTarget> {
   const { admin } = client;
-  const hasEpochs = (await admin.clusterInfo()).featureLevel >= RESTORE_EPOCH_LEVEL;
-  const epoch = hasEpochs ? await admin.newRestoreEpoch() : undefined;
+  const epoch = await admin.newRestoreEpoch();
   // Again, because a restore that finishes before the epoch is issued does not supersede this one.
   const info = await admin.clusterInfo();
   if (info.restore?.backup === STANDBY_GATE)
@@ -82,14 +80,6 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
   const data = await inspectData(client, scope, info).catch((cause: unknown) => {
     throw withQuorumAdvice(cause);
   });
-  // A new cluster gets its level with its first region, for which the inspection has waited.
-  if (!hasEpochs && (await admin.clusterInfo()).featureLevel >= RESTORE_EPOCH_LEVEL)
-    return inspectTarget(client, scope);
-  if (!hasEpochs && scope.kind === "cluster")
-    throw new RheaError(
-      "VERSION_UNSUPPORTED",
-      "this cluster is older than release 0.6.0, and could not stop a stalled run: upgrade it, or use its own rheactl",
-    );
   return { ...data, info, epoch };
 }
 

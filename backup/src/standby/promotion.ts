@@ -2,15 +2,7 @@
  * Turns a standby into the primary. Once its record says `Promoting`, the rest needs no location, and is repeatable.
  */
 import { decodeRowBlock } from "@rhea/common";
-import {
-  FenceMode,
-  PolicyParts,
-  ROW_KINDS,
-  defaultMargins,
-  existsAt,
-  policyCallsOf,
-  type StoredRow,
-} from "@rhea/proto";
+import { FenceMode, PolicyParts, ROW_KINDS, defaultMargins, policyCallsOf, type StoredRow } from "@rhea/proto";
 import { listHeads } from "../repository/chain.js";
 import { entryNamed, parseChain } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";
@@ -116,7 +108,6 @@ export async function beginFailover(
 async function fitPolicies(site: LocalSite, lostUntilMs: number | undefined): Promise<void> {
   const { client, calls, call } = site;
   const { prefix } = ROW_KINDS.policies;
-  if (!existsAt(prefix, (await client.admin.clusterInfo(call)).featureLevel)) return;
   const rows = await calls.allRows(prefix, ALL_KEYS, call);
   const parts = rows.flatMap((row) => (row.kind === "put" ? PolicyParts.decode(row.value).parts : []));
   const fromMs = Math.floor(wholePosition(site).earliestMs);

@@ -1,6 +1,6 @@
 /** The rows of a scan's page. They stay packed, as the store has sent them, until a program reads them. */
-import { EMPTY_BYTES, toLatin1 } from "@rhea/common";
-import { RowPacker, rowEnd, rowKey, unpackRows, type GroupMember, type ReadResult } from "@rhea/proto";
+import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import { rowEnd, rowKey, unpackRows, type GroupMember, type ReadResult } from "@rhea/proto";
 import type { ExpiryGroups } from "../snapshots/expiry-groups.js";
 import type { Entry, ScanPlan } from "./scan-options.js";
 
@@ -17,17 +17,10 @@ export class PageRows {
     this.members = members;
   }
 
-  /** A store of release 0.5.0 answers with entries. */
-  static of({ packed, entries }: ReadResult, { isKeysOnly }: ScanPlan, clusterId: number): PageRows {
-    if (packed !== null) {
-      const { buffer, byteOffset, length } = packed.rows;
-      return new PageRows(Buffer.from(buffer, byteOffset, length), packed.count, packed.members);
-    }
-    const packer = new RowPacker(clusterId);
-    for (const { key, value, revision, ttlMs, expired } of entries)
-      packer.add(toLatin1(key), 0, isKeysOnly ? undefined : value, revision, Math.max(ttlMs, Number(expired)));
-    const members = entries.flatMap((entry, index) => (entry.expiryGroup === "" ? [] : { ...entry, index }));
-    return new PageRows(packer.finish(), packer.count, members);
+  static of({ packed }: ReadResult): PageRows {
+    if (packed === null) throw new RheaError("INTERNAL", "a store has answered a scan without its packed rows");
+    const { buffer, byteOffset, length } = packed.rows;
+    return new PageRows(Buffer.from(buffer, byteOffset, length), packed.count, packed.members);
   }
 
   /** A view. Undefined without rows. */

@@ -69,7 +69,7 @@ export function restAfter(request: ScanPlan, bounds: Range, last: Uint8Array | u
 
 function pageOf({ ctx }: ReadCall, request: ScanPlan, bounds: Range, response: Response): StampedPage {
   const { more, lastKey } = response.result;
-  const rows = PageRows.of(response.result, request, ctx.cluster.clusterId);
+  const rows = PageRows.of(response.result);
   // A page may end among expired keys, and even have nothing else.
   const last = more ? (lastKey ?? rows.lastKey) : undefined;
   if (more && last === undefined)

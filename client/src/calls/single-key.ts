@@ -53,12 +53,9 @@ const decodePrevious: Decode<Buffer | undefined> = (result) => {
   return value === null ? undefined : detach(value);
 };
 const decodeApplied: Decode<boolean> = (result) => commandResult(result).applied;
-const decodeSequence: Decode<Sequence> = (result, { context }) => {
+const decodeSequence: Decode<Sequence> = (result) => {
   const { sequenceStart: start, sequenceEnd: end } = commandResult(result);
-  const { step = 1 } = context as CommandBody;
-  if (end - start >= step) return { start, end };
-  // Below EXHAUSTED_SEQUENCES_LEVEL, a store answers with what is left.
-  throw new RheaError("SEQUENCE_EXHAUSTED", `getSequence: ${step} numbers asked for, but the sequence has run out`);
+  return { start, end };
 };
 const decodeValue: Decode<Buffer | undefined> = (result) => {
   const { value } = readResult(result);

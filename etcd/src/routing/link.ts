@@ -4,7 +4,7 @@ import { KeyspaceMethods, type QueueDelay, type RelayFrame, type RelayFrames, ty
 import { KEEP_ALIVE_PATH, WATCH_PATH, requestMemoryBytes, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
-import { ERRORS, kindOfText } from "../status.js";
+import { ERRORS } from "../status.js";
 import { FrameSender, FlowWindow } from "./flow-control.js";
 
 const HELLO_MS = 1_000;
@@ -152,7 +152,6 @@ class Link {
     }
     if (end === null) return;
     this.#forget(id);
-    if (end.kind === "" && end.code !== 0) end.kind = kindOfText(end);
     call.end(end);
   }
 

@@ -44,7 +44,7 @@ export function addBatchRoute(
     const messages = parseBatch(await readBody(raw, checkSize, exchange));
     if (messages.length === 0) throw invalid("the batch has no calls");
     request.receivedMs = reply.elapsedTime;
-    const batch: Batch = { routes: known, login, exchange, parseSession: sessionParser(login.user) };
+    const batch: Batch = { routes: known, login, exchange, parseSession: sessionParser() };
     const write = resultWriter(exchange, messages.length, exchanges);
     for (const [index, message] of messages.entries()) {
       const call = new BatchedCall(batch, message, index);

@@ -4,15 +4,12 @@ import { FINGERPRINT_BYTES, IDEMPOTENCY, isSessionWrite } from "@rhea/proto";
 import type { CallerIdentity, CallerSession, IdempotentOptions } from "@rhea/proto";
 import { invalid } from "../http/problem.js";
 
-const FIELD = /^([\da-f]{32}|[\da-f]{40}),(\d{1,15}),(\d{1,15},\d{1,15})$/;
+const FIELD = /^([\da-f]{40}),(\d{1,15}),(\d{1,15},\d{1,15})$/;
 
 const idFrom = (data: string): Buffer => hash("sha256", data, "buffer").subarray(0, 16);
 
-/**
- * Returns a parser for the writes of one batch. A session with 40 digits outlasts a revocation, which renames its user.
- * Clients of 0.5.0 have 32, and gateways of both releases must derive the same id for those.
- */
-export function sessionParser(user: string): (field: string) => IdempotentOptions {
+/** Returns a parser for the writes of one batch. A session outlasts a revocation, which renames its user. */
+export function sessionParser(): (field: string) => IdempotentOptions {
   const sessions = new Map<string, CallerSession>();
   return (field) => {
     const [, id = "", seq, state] = FIELD.exec(field) ?? [];
@@ -20,7 +17,8 @@ export function sessionParser(user: string): (field: string) => IdempotentOption
     let session = sessions.get(id + state);
     if (session === undefined) {
       const [lowestOutstanding = 0, issuedAt = 0] = state.split(",").map(Number);
-      session = { clientId: idFrom(`session ${id} ${id.length === 32 ? user : ""}`), lowestOutstanding, issuedAt };
+      // Gateways of every release must derive the same id, so the final space stays.
+      session = { clientId: idFrom(`session ${id} `), lowestOutstanding, issuedAt };
       sessions.set(id + state, session);
     }
     return { [IDEMPOTENCY]: { session, seq: Number(seq) } };

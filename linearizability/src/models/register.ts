@@ -151,10 +151,7 @@ export type Comparison = { readonly key: string; readonly expect: string | undef
   | { readonly update: undefined; readonly delete: true }
 );
 
-/**
- * Undefined stands for an absent key, before and after. Upgrade tests also run this on the client of 0.5.0, which
- * deletes for an undefined `update`.
- */
+/** Undefined stands for an absent key, before and after. */
 export function comparisonOf(key: string, expect: string | undefined, update: string | undefined): Comparison {
   return update === undefined ? { key, expect, update, delete: true } : { key, expect, update };
 }

@@ -3,7 +3,7 @@
  * the bootstrap record, so a new cluster can begin closed.
  */
 import { RheaError, TaskQueue } from "@rhea/common";
-import { CHECK_GATE, DRILL_MARK, PrimaryCheck, RESTORE_EPOCH_LEVEL, RestoreStep } from "@rhea/proto";
+import { CHECK_GATE, DRILL_MARK, PrimaryCheck, RestoreStep } from "@rhea/proto";
 import type { ClaimRestoreRequest, PdBootstrapRecord, RestoreClaim, SetRestoreRequest } from "@rhea/proto";
 import type { IdAllocator, Records } from "../metadata/index.js";
 import {
@@ -29,7 +29,6 @@ interface Dependencies {
   readonly sessions: SessionTable;
   /** Epochs are IDs, which rise across leaders. */
   readonly ids: IdAllocator;
-  featureLevel(): number;
 }
 
 export class RestoreGate {
@@ -81,8 +80,6 @@ export class RestoreGate {
   /** Issues an epoch, or makes or ends a claim, after all earlier requests; durable when it resolves. */
   claim({ step, epoch, start, end }: ClaimRestoreRequest): Promise<number> {
     return this.#changes.run(async () => {
-      if (this.#pd.featureLevel() < RESTORE_EPOCH_LEVEL)
-        throw new RheaError("VERSION_UNSUPPORTED", "restore epochs need release 0.6.0 on every store and PD member");
       if (step === RestoreStep.RESTORE_NEW_EPOCH) return this.#pd.ids.allocate(1);
       if (!this.#pd.ids.wasAllocated(epoch)) throw new RheaError("INVALID_ARGUMENT", `PD has issued no epoch ${epoch}`);
       const record = await this.#readRecord();
@@ -117,7 +114,7 @@ export class RestoreGate {
       }
       const state = nextState(record, request, wallMs);
       // A plan that was made for the closed cluster would overwrite what clients write from now on.
-      const endsClaims = end && record.restore !== null && this.#pd.featureLevel() >= RESTORE_EPOCH_LEVEL;
+      const endsClaims = end && record.restore !== null;
       const restoreClaims = endsClaims
         ? withoutAnyClaim(restoreEpoch, await this.#pd.ids.allocate(1))
         : record.restoreClaims;

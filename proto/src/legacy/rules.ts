@@ -43,6 +43,8 @@ const SINCE = {
   keepsFormerRevision: 13,
   /** A loading keyspace records the ID of its load. */
   recordsLoadId: 13,
+  /** A sequence that lacks the requested numbers fails, and gives none. */
+  failsExhaustedSequences: 14,
 } as const;
 
 type Rules = Readonly<Record<keyof typeof SINCE, boolean>>;

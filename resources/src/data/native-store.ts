@@ -1,6 +1,5 @@
 import type { CommitOptions, RheaClient, Watch } from "@rhea/client";
-import { RheaError } from "@rhea/common";
-import { APPLIER, HISTORY_LEVEL, TRANSACTION_LIMITS, policyCallsOf } from "@rhea/proto";
+import { APPLIER, TRANSACTION_LIMITS, policyCallsOf } from "@rhea/proto";
 import type { DataStore, PolicyStore } from "./store.js";
 
 /** A cluster's native keys as a {@link DataStore}. Closing it closes the client. */
@@ -30,17 +29,7 @@ export function nativeStore(client: RheaClient): DataStore {
 }
 
 function policyStore(client: RheaClient): PolicyStore {
-  let isSupported = false;
   return {
-    async isSupported() {
-      try {
-        // A cluster's feature level never falls.
-        return (isSupported ||= (await client.admin.clusterInfo()).featureLevel >= HISTORY_LEVEL);
-      } catch (error) {
-        if (RheaError.from(error).code === "INVALID_ARGUMENT") return undefined;
-        throw error;
-      }
-    },
     has: (policy) => policyCallsOf(client).has(policy),
     set: (policy) => policyCallsOf(client).set(policy),
     scan: (prefix, start) => client.iterator({ prefix, start }),

@@ -12,11 +12,6 @@ export interface Transaction {
 
 /** What history, rules and protection need from a store. `has` and `set` are those of `PolicyCalls`. */
 export interface PolicyStore {
-  /**
-   * Whether the cluster's feature level has policies. Below it, `has` and `set` would wait for their timeout. Undefined
-   * for a client without PD.
-   */
-  isSupported(): Promise<boolean | undefined>;
   has(policy: KeyPolicyInit): Promise<boolean>;
   set(policy: KeyPolicyInit): Promise<void>;
   /** The keys under the prefix in order, from `start` on. It is not a snapshot. */

@@ -26,13 +26,11 @@ class FakeStore implements DataStore {
   /** `set`, `has`, and the data keys of each commit that has any. */
   calls: string[] = [];
   policy: KeyPolicyInit | undefined;
-  isSupported = true;
   watches = 0;
   /** Runs before each commit and each change of the policy. */
   beforeWrite: (transaction?: Transaction) => unknown = () => undefined;
 
   readonly policies = {
-    isSupported: async () => this.isSupported,
     has: async (policy: KeyPolicyInit) => {
       this.calls.push("has");
       return JSON.stringify(this.policy) === JSON.stringify(asksForNothing(policy) ? undefined : policy);
@@ -158,20 +156,13 @@ describe("a RheaData's policy", () => {
     assert.equal(store.policy, undefined);
   });
 
-  it("leaves an object that never asked for one as release 0.5.0 did", async () => {
+  it("leaves an object that never asked for one without one", async () => {
     const desired = declare({ data: { a: "1" } });
     store.policies.has = () => Promise.reject(new RheaError("PERMISSION_DENIED", "no grant"));
     assert.equal(await sync(desired), "1 created");
     assert.match(String(store.values.get(INVENTORY)), /"keys":\["a"\],"secretKeys":\[\]\}$/);
-    store.policies.isSupported = async () => Boolean(store.calls.push("level"));
+    store.policies.has = async () => Boolean(store.calls.push("has"));
     assert.deepEqual([await sync(desired), store.calls], ["unchanged", []]);
-  });
-
-  it("is refused below its feature level, where other objects work", async () => {
-    store.isSupported = false;
-    assert.match(await sync(declare({ history: {} })), /^UpgradeRequired: .*level 14/);
-    assert.deepEqual([await sync(declare({ data: { a: "1" } })), store.calls], ["1 created", ["app/a"]]);
-    assert.equal(await sync(RELEASE), "1 deleted");
   });
 
   const closed = [{ keys: "*", schema: { type: "object", additionalProperties: false } }];

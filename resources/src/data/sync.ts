@@ -6,7 +6,7 @@
  * object writes its keys in the last step and a deleted object in the first, so that history records both.
  */
 import { RheaError, bytesText, type Rng } from "@rhea/common";
-import { HISTORY_LEVEL, asksForNothing, inventoryKey } from "@rhea/proto";
+import { asksForNothing, inventoryKey } from "@rhea/proto";
 import { managerIn } from "./owners.js";
 import { keysInvolved, planData, policyIntent } from "./plan.js";
 import type { Applier, DataPlan, DesiredData, PlanInput } from "./plan.js";
@@ -129,18 +129,12 @@ async function findPolicyChanges(
   // it writes.
   if (policies === undefined || (isUnused && transaction === undefined && desired.kind === "apply")) return [];
   try {
-    if ((await policies.isSupported()) ?? !isUnused)
-      return (await policies.has({ ...policy, prefix, name })) ? [] : describePolicyChanges(recorded, policy);
+    return (await policies.has({ ...policy, prefix, name })) ? [] : describePolicyChanges(recorded, policy);
   } catch (error) {
-    // Such an object needs neither PD nor a grant for its whole prefix.
+    // Such an object needs no grant for its whole prefix.
     if (isUnused) return [];
     throw error;
   }
-  if (asksForNothing(policy)) return [];
-  return refusal(
-    "UpgradeRequired",
-    `history, values and driftPolicy: Reject need feature level ${HISTORY_LEVEL}: upgrade all stores and PD members`,
-  );
 }
 
 function commit({ store }: SyncOptions, { applier, desired }: PlanInput, transaction: Transaction): Promise<boolean> {

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { PartialWriteError } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { EXHAUSTED_SEQUENCES_LEVEL } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { wireError } from "./testing/fault-proxy.js";
 import { makeSimulation } from "./testing/simulation.js";
@@ -437,10 +436,9 @@ describe("batch", () => {
 });
 
 describe("a sequence that has run out", () => {
-  for (const featureLevel of [EXHAUSTED_SEQUENCES_LEVEL - 1, EXHAUSTED_SEQUENCES_LEVEL])
-    it(`is an error at level ${featureLevel}, never a short block`, async () => {
-      const { client, time } = await makeSimulation([], {}, 3, { featureLevel });
-      await time.finish(client.getSequence("ids", Number.MAX_SAFE_INTEGER - 1));
-      await assert.rejects(time.finish(client.getSequence("ids", 2)), { code: "SEQUENCE_EXHAUSTED" });
-    });
+  it("is an error, never a short block", async () => {
+    const { client, time } = await makeSimulation([], {}, 3);
+    await time.finish(client.getSequence("ids", Number.MAX_SAFE_INTEGER - 1));
+    await assert.rejects(time.finish(client.getSequence("ids", 2)), { code: "SEQUENCE_EXHAUSTED" });
+  });
 });

@@ -4,7 +4,7 @@
  * has replaced.
  */
 import { RheaError, prefixedLatin1, toLatin1 } from "@rhea/common";
-import { CommandKind, QUOTA_PREPARES_LEVEL, LIMITS, type Command } from "@rhea/proto";
+import { CommandKind, LIMITS, type Command } from "@rhea/proto";
 import { DATA, LOCKS } from "../format/keys.js";
 import { expiryOf, valueIn } from "../format/value-envelope.js";
 import { owns } from "./commands/command-range.js";
@@ -39,7 +39,6 @@ function replacesLongerValues({ context, descriptor, time, policies }: RegionVie
   const puts = putsOf(command);
   if (puts === undefined) return false;
   const own = puts.filter(({ key }) => owns(descriptor, key));
-  if (own.length < puts.length && context.featureLevel < QUOTA_PREPARES_LEVEL) return false;
   const freed = new Map<string, number>();
   let freedBytes = 0;
   for (const { key, value } of own) {

@@ -1,14 +1,6 @@
 /** Validates a region's write commands, applies backpressure, and batches them into raft proposals. */
 import { RheaError, toLatin1, type TimerHandle, type KeyRange } from "@rhea/common";
-import {
-  CommandKind,
-  HISTORY_LEVEL,
-  TxnStepKind,
-  callsIn,
-  isPackOfPuts,
-  type Command,
-  type TxnStep,
-} from "@rhea/proto";
+import { CommandKind, TxnStepKind, callsIn, isPackOfPuts, type Command, type TxnStep } from "@rhea/proto";
 import type { BatchTask, Batcher } from "./batcher.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
@@ -231,8 +223,7 @@ export class ProposalQueue implements BatchTask {
     this.#inFlight.add(context);
     context.procedures = region.context.procedures.calledBy(pending);
     const author = pending.values().map(authorOf).find(Boolean) ?? "";
-    if (featureLevel >= HISTORY_LEVEL)
-      context.origin = { author, timeMs: Math.floor(region.context.env.clock.wallMs()) };
+    context.origin = { author, timeMs: Math.floor(region.context.env.clock.wallMs()) };
     try {
       const data = encodeEntry({
         timestamp: context.timestamp,

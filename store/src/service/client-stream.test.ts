@@ -3,7 +3,6 @@ import { AdmissionController } from "@rhea/common/admission";
 import {
   Command,
   CommandKind,
-  EXPLICIT_DELETIONS_LEVEL,
   FEATURE_LEVEL,
   KvRequests,
   ReadKind,
@@ -368,18 +367,14 @@ describe("a command that would delete because a field is unset", () => {
     { kind, openStart: true, openEnd: true },
   ];
 
-  for (const [level, error] of [
-    [EXPLICIT_DELETIONS_LEVEL, "INVALID_ARGUMENT"],
-    [EXPLICIT_DELETIONS_LEVEL - 1, "none"],
-  ] as const)
-    it(`is ${error !== "none" ? "refused" : "still taken"} at level ${level}, and the explicit forms are taken`, async () => {
-      const { ask, pass } = await openStore({ level });
-      const errors: unknown[] = [];
-      for (const command of [...implicit, ...explicit]) {
-        const { wire } = ask("ada", [{ id: 1, command: Command.encode(command).finish() }]);
-        await pass(100);
-        errors.push(wire.responses === 1 ? "none" : wire.errors[0]);
-      }
-      assert.deepEqual(errors, [...implicit.map(() => error), ...explicit.map(() => "none")]);
-    });
+  it("is refused, and the explicit forms are taken", async () => {
+    const { ask, pass } = await openStore();
+    const errors: unknown[] = [];
+    for (const command of [...implicit, ...explicit]) {
+      const { wire } = ask("ada", [{ id: 1, command: Command.encode(command).finish() }]);
+      await pass(100);
+      errors.push(wire.responses === 1 ? "none" : wire.errors[0]);
+    }
+    assert.deepEqual(errors, [...implicit.map(() => "INVALID_ARGUMENT"), ...explicit.map(() => "none")]);
+  });
 });

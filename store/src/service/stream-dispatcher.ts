@@ -6,7 +6,6 @@ import { RheaError, SLOW_CALL_MS, asBuffer, type RpcContext } from "@rhea/common
 import type { MemoryBudget } from "@rhea/common/admission";
 import {
   CommandKind,
-  EXPLICIT_DELETIONS_LEVEL,
   NOT_CHECKED,
   ReadKind,
   callsIn,
@@ -134,8 +133,7 @@ export class StreamDispatcher {
     }
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
-    // Gateways and tools of the previous release send the implicit forms until the upgrade is over.
-    const implicit = this.#store.engine.featureLevel < EXPLICIT_DELETIONS_LEVEL ? undefined : implicitDeletion(command);
+    const implicit = implicitDeletion(command);
     if (implicit !== undefined) return implicit;
     const isUrgent = isRenewal(command) || command.kind === CommandKind.CMD_UNLOCK;
     const rejection = this.#limits.rejection(length, lateSinceMs, isUrgent);

@@ -20,11 +20,11 @@ describe("a rollout in a cluster below the lowest feature level", () => {
   });
 
   it("goes to the oldest supported release, but not beyond it", () => {
-    for (const image of ["rhea:0.6.0", "registry:5000/rhea:v0.10.1-rc.1", "rhea:1.0.0@sha256:ab"]) {
-      assert.match(roll(MIN_LEVEL - 1, image), /upgrade it to 0\.5\.0 first/);
+    for (const image of ["rhea:0.7.0", "registry:5000/rhea:v0.10.1-rc.1", "rhea:1.0.0@sha256:ab"]) {
+      assert.match(roll(MIN_LEVEL - 1, image), /upgrade it to 0\.6\.0 first/);
       assert.equal(roll(MIN_LEVEL, image), "restart");
     }
-    for (const image of ["rhea:0.5.0", "rhea:0.5.7", "rhea:0.4.0", "rhea:ours"])
+    for (const image of ["rhea:0.6.0", "rhea:0.6.7", "rhea:0.5.0", "rhea:ours"])
       assert.equal(roll(MIN_LEVEL - 1, image), "restart");
   });
 });

@@ -13,7 +13,7 @@ export interface EntryCommand {
   readonly featureLevel: number;
   /** The procedures' code comes from the entry too, because stores may have different ones installed. */
   readonly procedures: readonly ProcedureCode[];
-  /** Null below `HISTORY_LEVEL`. */
+  /** Null in entries of releases before 0.6.0. */
   readonly origin: Origin | null;
   readonly command: Command;
   readonly user: number;

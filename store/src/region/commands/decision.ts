@@ -3,7 +3,6 @@
  */
 import { toLatin1 } from "@rhea/common";
 import {
-  EXHAUSTED_SEQUENCES_LEVEL,
   MIN_LEVEL,
   LIMITS,
   rulesAt,
@@ -30,7 +29,7 @@ export interface ApplyContext {
   readonly sequenceFloor?: number;
   /** The code of the stored procedures that the entry calls; default: none. */
   readonly procedures?: readonly ProcedureCode[];
-  /** The entry's author and Unix time, from `HISTORY_LEVEL`. */
+  /** The entry's author and Unix time. */
   readonly origin?: Origin | null;
   /** The region's epoch version. Region times are comparable only while it stays the same. */
   readonly epochVersion?: number;
@@ -136,7 +135,7 @@ export function takeSequence(view: View, key: string, step: number, context: App
   const { sequenceFloor, featureLevel = MIN_LEVEL } = context;
   const start = decodeSequence(view(key), sequenceFloor);
   const end = Math.min(start + step, Number.MAX_SAFE_INTEGER);
-  if (end - start < step && featureLevel >= EXHAUSTED_SEQUENCES_LEVEL) {
+  if (end - start < step && rulesAt(featureLevel).failsExhaustedSequences) {
     // Sessions keep results, so the wording is replicated state.
     const message = `getSequence: ${step} numbers asked for, but the sequence has ${end - start} left: use another one`;
     return { result: { error: { code: "SEQUENCE_EXHAUSTED", message } }, changes: [] };

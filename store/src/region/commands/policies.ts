@@ -1,15 +1,6 @@
 /** Validates the commands that change policies and stored history. `../policies` and `../history` apply them. */
 import { EMPTY_BYTES, RheaError, coversRange, prefixRange, toLatin1, type KeyRange } from "@rhea/common";
-import {
-  CommandKind,
-  HISTORY_LEVEL,
-  LostInterval,
-  KeyHistory,
-  KeyPolicy,
-  LIMITS,
-  PolicyPart,
-  policyProblem,
-} from "@rhea/proto";
+import { CommandKind, LostInterval, KeyHistory, KeyPolicy, LIMITS, PolicyPart, policyProblem } from "@rhea/proto";
 import type { Command } from "@rhea/proto";
 import { checkEntries, checkKey, checkRange } from "./checks.js";
 
@@ -44,7 +35,7 @@ function checkStoredHistories({ entries }: Command): void {
   }
 }
 
-const SHARED = { level: HISTORY_LEVEL, conflicts: "none", readSet: (): string[] => [], decide: "unbatched" } as const;
+const SHARED = { conflicts: "none", readSet: (): string[] => [], decide: "unbatched" } as const;
 
 export const POLICY_RULES = {
   [CommandKind.CMD_SET_POLICY]: {

@@ -1,14 +1,6 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import {
-  Command,
-  CommandKind,
-  EXHAUSTED_SEQUENCES_LEVEL,
-  MIN_LEVEL,
-  isPackOfPuts,
-  encodeLock,
-  type CommandInit,
-} from "@rhea/proto";
+import { Command, CommandKind, MIN_LEVEL, isPackOfPuts, encodeLock, type CommandInit } from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
 
@@ -151,7 +143,7 @@ describe("commands", () => {
 
   it("a sequence that has run out fails, or in an older entry saturates", () => {
     const state: Record<string, string> = {};
-    const take = (step: number, featureLevel = EXHAUSTED_SEQUENCES_LEVEL) => {
+    const take = (step: number, featureLevel = MIN_LEVEL) => {
       const view = (at: string): Buffer | undefined => (state[at] === undefined ? undefined : bytes(state[at]));
       const init = { kind: CommandKind.CMD_GET_SEQUENCE, key, step };
       const { result, changes } = decide(view, Command.decode(Command.encode(init).finish()), {
@@ -163,8 +155,8 @@ describe("commands", () => {
     };
     assert.deepEqual(take(Number.MAX_SAFE_INTEGER - 1), [0, Number.MAX_SAFE_INTEGER - 1]);
     assert.equal(take(2), "SEQUENCE_EXHAUSTED");
-    assert.deepEqual(take(10, MIN_LEVEL), [Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]);
-    assert.deepEqual(take(10, MIN_LEVEL), [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
+    assert.deepEqual(take(10, 13), [Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]);
+    assert.deepEqual(take(10, 13), [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
     assert.equal(take(1), "SEQUENCE_EXHAUSTED");
   });
 

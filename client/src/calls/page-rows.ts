@@ -2,7 +2,7 @@
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { rowEnd, rowKey, unpackRows, type GroupMember, type ReadResult } from "@rhea/proto";
 import type { ExpiryGroups } from "../snapshots/expiry-groups.js";
-import type { Entry, ScanPlan } from "./scan-options.js";
+import type { Entry } from "./scan-options.js";
 
 export class PageRows {
   static readonly NONE = new PageRows(Buffer.from(EMPTY_BYTES), 0, []);

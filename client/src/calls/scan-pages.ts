@@ -67,7 +67,7 @@ export function restAfter(request: ScanPlan, bounds: Range, last: Uint8Array | u
   return bounds.end !== "" && (end === "" || bounds.end < end) ? { start: bounds.end, end } : undefined;
 }
 
-function pageOf({ ctx }: ReadCall, request: ScanPlan, bounds: Range, response: Response): StampedPage {
+function pageOf(request: ScanPlan, bounds: Range, response: Response): StampedPage {
   const { more, lastKey } = response.result;
   const rows = PageRows.of(response.result);
   // A page may end among expired keys, and even have nothing else.
@@ -94,14 +94,14 @@ export async function readCurrentPage(
     isStale: request.mode.isStale,
     prefers: request.mode.prefers,
   });
-  return pageOf(call, request, intersection(response.route, bounds), response);
+  return pageOf(request, intersection(response.route, bounds), response);
 }
 
 /** Reads a page from the pins of a cut that covers its first key. Throws SNAPSHOT_EXPIRED. */
 export function readPageAt(call: ReadCall, cut: readonly Part[], request: ScanPlan): Promise<Page> {
   const part = partAt(cut, firstKeyOf(request));
   return readPinned(call, part, {
-    pinned: async (snapshot) => pageOf(call, request, part, await sendTo(call, part, readOf(request, part, snapshot))),
+    pinned: async (snapshot) => pageOf(request, part, await sendTo(call, part, readOf(request, part, snapshot))),
     current: () => readCurrentPage(call, request, true, part).then((page) => [page, [page.part]]),
   });
 }

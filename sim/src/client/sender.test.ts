@@ -388,7 +388,7 @@ describe("sender", () => {
       proxy.featureLevel = MIN_LEVEL - 1;
       const error = await time.finish(rejection(client.get("a")));
       assert.equal(error.code, "VERSION_UNSUPPORTED");
-      assert.match(error.message, /upgrade the whole cluster to 0\.5\.0/);
+      assert.match(error.message, /upgrade the whole cluster to 0\.6\.0/);
     });
 
     it("does not wait for a store that refuses its protocol", async () => {

@@ -4,49 +4,31 @@
  * has replaced.
  */
 import { RheaError, prefixedLatin1, toLatin1 } from "@rhea/common";
-import { CommandKind, LIMITS, type Command } from "@rhea/proto";
+import { LIMITS, type Command } from "@rhea/proto";
 import { DATA, LOCKS } from "../format/keys.js";
 import { expiryOf, valueIn } from "../format/value-envelope.js";
 import { owns } from "./commands/command-range.js";
+import { writesOf } from "./commands/table.js";
+import { mayStore } from "./commands/writes.js";
 import { keepsHistory } from "./history/versions.js";
-import { isPut, operationsOf } from "./transactions/operations.js";
 import type { RegionView } from "./view.js";
 
-/** The values that a command puts. Undefined if it may store more than them, or is a pack, whose puts fare alone. */
-function putsOf(command: Command): readonly Pick<Command, "key" | "value">[] | undefined {
-  const { kind } = command;
-  if (kind === CommandKind.CMD_PUT_LIST) return command.entries;
-  if (SINGLE_PUTS.has(kind)) return [command];
-  return TRANSACTIONS.has(kind) ? operationsOf(command).filter(isPut) : undefined;
-}
-
-const SINGLE_PUTS: ReadonlySet<CommandKind> = new Set([
-  CommandKind.CMD_PUT,
-  CommandKind.CMD_GET_AND_PUT,
-  CommandKind.CMD_COMPARE_AND_PUT,
-]);
-const TRANSACTIONS: ReadonlySet<CommandKind> = new Set([
-  CommandKind.CMD_TRANSACTION,
-  CommandKind.CMD_COMPARE_AND_PUT_ALL,
-  CommandKind.CMD_COMPARE_AND_WRITE_ALL,
-]);
-
 /**
- * Whether each put replaces a value that is at least as long, and that no history keeps. Other regions check theirs
- * when they prepare them.
+ * Whether each put replaces a value that is at least as long, and that no history keeps, and each lock has a row
+ * already. Other regions check their keys when they prepare them.
  */
-function replacesLongerValues({ context, descriptor, time, policies }: RegionView, command: Command): boolean {
-  const puts = putsOf(command);
-  if (puts === undefined) return false;
-  const own = puts.filter(({ key }) => owns(descriptor, key));
+function storesNothingMore({ context, descriptor, time, policies }: RegionView, command: Command): boolean {
+  const writes = writesOf(command).filter(mayStore);
+  if (writes.some(({ kind }) => kind !== "put" && kind !== "lock")) return false;
   const freed = new Map<string, number>();
   let freedBytes = 0;
-  for (const { key, value } of own) {
-    if (policies.at(toLatin1(key)).some(keepsHistory)) return false;
-    const name = prefixedLatin1(DATA, key);
+  for (const write of writes.filter(({ key }) => owns(descriptor, key))) {
+    const name = prefixedLatin1(write.kind === "put" ? DATA : LOCKS, write.key);
     const row = context.overlay.get(name);
-    if (row === undefined || expiryOf(row) <= time.now()) return false;
-    const spareBytes = valueIn(row).length - (value?.length ?? 0);
+    if (row === undefined) return false;
+    if (write.kind !== "put") continue;
+    if (expiryOf(row) <= time.now() || policies.at(toLatin1(write.key)).some(keepsHistory)) return false;
+    const spareBytes = valueIn(row).length - write.value.length;
     if (spareBytes < 0) return false;
     freedBytes += spareBytes - (freed.get(name) ?? 0);
     freed.set(name, spareBytes);
@@ -56,14 +38,10 @@ function replacesLongerValues({ context, descriptor, time, policies }: RegionVie
   return true;
 }
 
-/** `error`, unless the command stores nothing more. A request for a lock that has a row adds none. */
+/** `error`, unless the command stores nothing more. */
 export function refusalOverQuota(region: RegionView, command: Command, error: RheaError): RheaError | undefined {
   try {
-    const passes =
-      command.kind === CommandKind.CMD_LOCK
-        ? region.context.overlay.get(prefixedLatin1(LOCKS, command.key)) !== undefined
-        : replacesLongerValues(region, command);
-    return passes ? undefined : error;
+    return storesNothingMore(region, command) ? undefined : error;
   } catch (readError) {
     return RheaError.from(readError);
   }

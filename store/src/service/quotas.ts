@@ -1,20 +1,11 @@
 /** Which commands a user that is over its quota cannot send, and the error that they get. Pure. */
 import { RheaError, bytesText } from "@rhea/common";
-import { CommandKind, isOverQuota, type Command, type User, type UserUsage } from "@rhea/proto";
-import { needsSpace } from "../region/commands/table.js";
+import { isOverQuota, type Command, type User, type UserUsage } from "@rhea/proto";
+import { writesOf } from "../region/commands/table.js";
+import { mayStore } from "../region/commands/writes.js";
 
 /** Whether the command may store a value, a sequence or a lock. Deletes and renewals do not. */
-export function isLimitedByQuota(command: Command): boolean {
-  const { kind, value, entries } = command;
-  if (kind === CommandKind.CMD_COMPARE_AND_PUT) return value !== null;
-  if (kind === CommandKind.CMD_COMPARE_AND_WRITE_ALL) return entries.some(({ remove }) => !remove);
-  return (
-    needsSpace(command) &&
-    kind !== CommandKind.CMD_RENEW &&
-    kind !== CommandKind.CMD_INVOKE &&
-    kind !== CommandKind.CMD_KEEP_LEASE
-  );
-}
+export const isLimitedByQuota = (command: Command): boolean => writesOf(command).some(mayStore);
 
 /** Undefined if the usage is within the user's present quotas. */
 export function quotaError(user: User, usage: UserUsage): RheaError | undefined {

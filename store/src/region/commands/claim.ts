@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { applied } from "./decision.js";
+import { writesNothing } from "./writes.js";
 
 function check({ idempotency }: Command): void {
   if (idempotency === null) throw new RheaError("INVALID_ARGUMENT", "a claim without an idempotency key");
@@ -13,6 +14,7 @@ export const CLAIM_RULE = {
   keys: "none",
   conflicts: "none",
   grows: false,
+  writes: writesNothing,
   check,
   readSet: (): readonly string[] => [],
   decide: () => applied([]),

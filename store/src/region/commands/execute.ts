@@ -8,6 +8,7 @@ import { DATA } from "../../format/keys.js";
 import { runProcedure, type Row } from "../../procedures/run.js";
 import { checkEntries } from "./checks.js";
 import { keepsTtls, type ApplyContext, type Change, type Decision, type View } from "./decision.js";
+import { computeOf } from "./writes.js";
 
 /**
  * A step takes about as long as copying this many bytes. The product counts against the entry's read limit, which
@@ -72,6 +73,7 @@ export const EXECUTE_RULE = {
   conflicts: "values",
   grows: true,
   viewedBytes: PROCEDURE_LIMITS.valueBytes,
+  writes: ({ entries }: Command) => entries.map(computeOf),
   check,
   readSet,
   decide,

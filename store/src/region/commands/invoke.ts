@@ -6,6 +6,7 @@ import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { invocationProblem, type Command } from "@rhea/proto";
 import { checkKey } from "./checks.js";
 import { applied } from "./decision.js";
+import { writesNothing } from "./writes.js";
 
 function check({ key, handler, value }: Command): void {
   checkKey(key);
@@ -19,6 +20,7 @@ export const INVOKE_RULE = {
   keys: "key",
   conflicts: "none",
   grows: true,
+  writes: writesNothing,
   check,
   readSet: (): readonly string[] => [],
   decide: () => applied([]),

@@ -17,6 +17,7 @@ import {
 import { LOCKS } from "../../format/keys.js";
 import { checkKey } from "./checks.js";
 import { NOT_APPLIED, applied, type Decision, type ApplyContext, type View } from "./decision.js";
+import { writesNothing, type Writes } from "./writes.js";
 
 /** The lock after a command; `refused`: as it was. `held` is undefined where the lock is free or its lease is over. */
 type Outcome = (
@@ -72,7 +73,7 @@ function check({ kind, key, lock }: Command): void {
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `a lock command has ${problem}`);
 }
 
-function ruleFor(outcome: Outcome, grows: boolean, conflicts: "lock" | "none") {
+function ruleFor(outcome: Outcome, grows: boolean, conflicts: "lock" | "none", writes: Writes) {
   const decide = (view: View, command: Command, context: ApplyContext): Decision => {
     if (command.lock === null || findProblem(command.kind, command.lock) !== undefined) return NOT_APPLIED;
     const key = lockKey(command);
@@ -83,7 +84,7 @@ function ruleFor(outcome: Outcome, grows: boolean, conflicts: "lock" | "none") {
     if (next !== "refused") return applied([{ key, value: encodeLock(next), expiresAt: next.endsAt }]);
     return { result: { applied: false, lockOwner: held && ownerOf(held, context.timestamp) }, changes: [] };
   };
-  return { from: "client", keys: "key", conflicts, grows, check, readSet, decide } as const;
+  return { from: "client", keys: "key", conflicts, grows, writes, check, readSet, decide } as const;
 }
 
 function breakLock(view: View, command: Command, { timestamp }: ApplyContext): Decision {
@@ -101,6 +102,7 @@ export const BREAK_LOCK_RULE = {
   keys: "key",
   conflicts: "lock",
   grows: false,
+  writes: writesNothing,
   check: ({ key }: Command) => checkKey(key),
   readSet,
   decide: breakLock,
@@ -108,7 +110,7 @@ export const BREAK_LOCK_RULE = {
 
 /** The rules for an acquirer's commands in `table.ts`. */
 export const LOCK_RULES = {
-  [CommandKind.CMD_LOCK]: ruleFor(take, true, "lock"),
-  [CommandKind.CMD_KEEP_LEASE]: ruleFor(renew, true, "none"),
-  [CommandKind.CMD_UNLOCK]: ruleFor(release, false, "lock"),
+  [CommandKind.CMD_LOCK]: ruleFor(take, true, "lock", ({ key }) => [{ kind: "lock", key }]),
+  [CommandKind.CMD_KEEP_LEASE]: ruleFor(renew, true, "none", writesNothing),
+  [CommandKind.CMD_UNLOCK]: ruleFor(release, false, "lock", writesNothing),
 };

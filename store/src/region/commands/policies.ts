@@ -3,6 +3,7 @@ import { EMPTY_BYTES, RheaError, coversRange, prefixRange, toLatin1, type KeyRan
 import { CommandKind, LostInterval, KeyHistory, KeyPolicy, LIMITS, PolicyPart, policyProblem } from "@rhea/proto";
 import type { Command } from "@rhea/proto";
 import { checkEntries, checkKey, checkRange } from "./checks.js";
+import { writesNothing } from "./writes.js";
 
 function decode<T>(type: { decode(bytes: Uint8Array): T }, bytes: Uint8Array | null): T {
   try {
@@ -35,7 +36,7 @@ function checkStoredHistories({ entries }: Command): void {
   }
 }
 
-const SHARED = { conflicts: "none", readSet: (): string[] => [], decide: "unbatched" } as const;
+const SHARED = { conflicts: "none", writes: writesNothing, readSet: (): string[] => [], decide: "unbatched" } as const;
 
 export const POLICY_RULES = {
   [CommandKind.CMD_SET_POLICY]: {

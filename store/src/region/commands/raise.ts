@@ -7,6 +7,7 @@ import { CommandKind, MAX_RAISED_REVISION, Raise, type Command } from "@rhea/pro
 import { SEQUENCES } from "../../format/keys.js";
 import { checkEntries, checkRange } from "./checks.js";
 import { applied, decodeSequence, encodeSequence, type Decision, type ApplyContext, type View } from "./decision.js";
+import { writesNothing } from "./writes.js";
 
 /** Throws INVALID_ARGUMENT. */
 export function decodeRaise({ value }: Command): Raise {
@@ -56,6 +57,7 @@ export const RAISE_RULES = {
     conflicts: "none",
     passesFence: true,
     grows: false,
+    writes: writesNothing,
     check: checkRaise,
     readSet: (): string[] => [],
     decide: "unbatched",
@@ -65,6 +67,7 @@ export const RAISE_RULES = {
     keys: "entries",
     conflicts: "none",
     grows: true,
+    writes: writesNothing,
     check: checkSequences,
     readSet: ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(SEQUENCES, key)),
     decide: raiseSequences,

@@ -5,6 +5,7 @@ import { DATA } from "../../format/keys.js";
 import { SAMPLE_BYTES, type KeySample } from "../../overlay/key-sample.js";
 import { checkKey } from "./checks.js";
 import { NOT_APPLIED, applied, type ApplyContext, type Decision, type View } from "./decision.js";
+import type { Write } from "./writes.js";
 
 const dataKey = ({ key }: Command): string => prefixedLatin1(DATA, key);
 
@@ -37,6 +38,7 @@ export const RENEW_RULE = {
   grows: true,
   ttl: "extends",
   copies: true,
+  writes: ({ key }: Command): Write[] => [{ kind: "renew", key }],
   check,
   readSet: (command: Command) => [dataKey(command)],
   decide,

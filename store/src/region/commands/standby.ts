@@ -13,6 +13,7 @@ import {
 } from "@rhea/proto";
 import { LOCKS, USER_NAMESPACES } from "../../format/keys.js";
 import { checkKeyCount } from "./checks.js";
+import { writesNothing } from "./writes.js";
 
 const MAX_RECORD_LENGTH = 64 << 10;
 
@@ -64,6 +65,8 @@ function ruleFor(name: string, checkValue: (command: Command) => void, grows: bo
     conflicts: "none",
     passesFence: true,
     grows,
+    // A mirror copies the values together with their history, and the primary has checked them.
+    writes: writesNothing,
     check,
     readSet: (): string[] => [],
     decide: "unbatched",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { Command, CommandKind, MIN_LEVEL, isPackOfPuts, encodeLock, type CommandInit } from "@rhea/proto";
-import { LOCKS } from "../../format/keys.js";
+import { DATA, LOCKS } from "../../format/keys.js";
 import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
 
 const MOMENT = { timestamp: 1_000, revision: 7 };
@@ -182,7 +182,7 @@ describe("commands", () => {
     });
   });
 
-  it("each row says truly which keys it reads, and whether it grows", async () => {
+  it("each row says truly which keys it reads and writes, and whether it grows", async () => {
     const small = fc.constantFrom("a", "b").map(bytes);
     const fields = { key: small, value: small, expect: fc.option(small) };
     const lock = encodeLock({ acquirer: Buffer.alloc(16), claim: 1, fencingToken: 1, endsAt: 1, context: bytes("") });
@@ -193,7 +193,7 @@ describe("commands", () => {
         const command = Command.decode(Command.encode(init).finish());
         if (command.kind === CommandKind.CMD_RAISE_SEQUENCES)
           for (const entry of command.entries) entry.value = Buffer.alloc(8);
-        const { from, readSet, grows } = ruleOf(command);
+        const { from, readSet, grows, writes } = ruleOf(command);
         if (from === "nobody" || needsOwnEntry(command) || isKeyspaceCommand(command) || isPackOfPuts(command)) return;
         const view = (read: string): Buffer | undefined => {
           assert.ok(readSet(command).includes(read), `kind ${command.kind} reads ${read}`);
@@ -201,6 +201,15 @@ describe("commands", () => {
         };
         const { changes } = decide(view, command, MOMENT);
         assert.ok(grows || changes.every(({ value }) => value === undefined), `kind ${command.kind} writes`);
+        for (const { key, value } of changes.filter((change) => change.key.startsWith(DATA))) {
+          const declared = writes(command).filter((write) => DATA + Buffer.from(write.key).toString("latin1") === key);
+          const isDeclared = declared.some((write) =>
+            write.kind === "put"
+              ? value !== undefined && Buffer.compare(write.value, value) === 0
+              : write.kind === (value === undefined ? "delete" : "compute") || write.kind === "renew",
+          );
+          assert.ok(isDeclared, `kind ${command.kind} does not declare its write of ${key}`);
+        }
       }),
       { numRuns: 1_000 },
     );

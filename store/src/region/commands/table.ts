@@ -38,6 +38,7 @@ import { RENEW_RULE } from "./renew.js";
 import { CROSS_REGION_KINDS, isPut } from "../transactions/operations.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
 import { STANDBY_RULES } from "./standby.js";
+import { computeOf, deleteOf, putOf, writesNothing, type Write, type Writes } from "./writes.js";
 
 /** What a kind of command means. */
 export interface CommandRule {
@@ -55,6 +56,11 @@ export interface CommandRule {
    * owner, or nothing that they guard. `prepare` and `commit` are their own steps. A change needs a feature level.
    */
   readonly conflicts: "values" | "ttl" | "lock" | "prepare" | "commit" | "none";
+  /**
+   * All that it may write for a client. Rules, protected keys and quotas are checked against this, and history is read
+   * for these keys.
+   */
+  readonly writes: Writes;
   /** Set if a fenced region takes it. A change needs a feature level. */
   readonly passesFence?: true;
   /** Whether it can make the store larger: a full disk refuses it. */
@@ -107,11 +113,14 @@ function refuseKind({ kind }: Command): never {
   throw new RheaError("VERSION_UNSUPPORTED", `command kind ${kind} is not known to this store; upgrade it`);
 }
 
+const putsKey: Writes = (command) => [putOf(command)];
+const putsEntries: Writes = ({ entries }) => entries.map(putOf);
+
 const WRITES = { from: "client", conflicts: "values", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
 const UPDATES = { ...WRITES, ttl: "updates" } as const;
 const DELETES = { ...WRITES, grows: false, readSet: nothing } as const;
-const KEYLESS = { keys: "none", conflicts: "none", grows: false, readSet: nothing } as const;
+const KEYLESS = { keys: "none", conflicts: "none", grows: false, writes: writesNothing, readSet: nothing } as const;
 const OWN = { ...KEYLESS, from: "store", decide: "unbatched" } as const;
 const UPKEEP = { ...OWN, passesFence: true } as const;
 const MERGES = { ...UPKEEP, check: nothing } as const;
@@ -121,20 +130,22 @@ const RESERVED: CommandRule = {
   from: "nobody",
   conflicts: "none",
   keys: "key",
+  writes: writesNothing,
   check: refuseKind,
   readSet: nothing,
   decide: (_, command) => refuseKind(command),
 };
 
-function comparesAll(changeOf: (entry: KeyValue) => Change): CommandRule {
+function comparesAll(isDelete: (entry: KeyValue) => boolean): CommandRule {
   return {
     ...UPDATES,
     keys: "entries",
+    writes: ({ entries }) => entries.map((entry) => (isDelete(entry) ? deleteOf(entry) : putOf(entry))),
     check: (command) => checkEntries(command, "compareAndPutAll"),
     readSet: ({ entries }) => entries.map(dataKey),
     decide: (view, { entries }) =>
       inKeyOrder(entries).every((entry) => matches(view(dataKey(entry)), entry.expect))
-        ? applied(entries.map(changeOf))
+        ? applied(entries.map((entry) => (isDelete(entry) ? remove(entry) : put(entry))))
         : NOT_APPLIED,
   };
 }
@@ -144,6 +155,7 @@ const RULES = {
     ...PUTS,
     blindly: "puts",
     keys: "key",
+    writes: putsKey,
     check: checkPut,
     readSet: nothing,
     decide: (_, command) => applied([put(command)]),
@@ -151,6 +163,7 @@ const RULES = {
   [CommandKind.CMD_PUT_IF_ABSENT]: {
     ...PUTS,
     keys: "key",
+    writes: putsKey,
     check: checkPut,
     readSet: (command) => [dataKey(command)],
     decide: (view, command) => {
@@ -161,6 +174,7 @@ const RULES = {
   [CommandKind.CMD_GET_AND_PUT]: {
     ...UPDATES,
     keys: "key",
+    writes: putsKey,
     check: checkPut,
     readSet: (command) => [dataKey(command)],
     decide: (view, command) => ({
@@ -171,6 +185,7 @@ const RULES = {
   [CommandKind.CMD_COMPARE_AND_PUT]: {
     ...UPDATES,
     keys: "key",
+    writes: (command) => [command.value === null ? deleteOf(command) : putOf(command)],
     check: ({ key, value }) => {
       checkKey(key);
       if (value !== null) checkValue(value, "compareAndPut");
@@ -181,13 +196,14 @@ const RULES = {
       return matches(view(key), command.expect) ? applied([{ key, value: command.value ?? undefined }]) : NOT_APPLIED;
     },
   },
-  [CommandKind.CMD_COMPARE_AND_PUT_ALL]: comparesAll(put),
-  [CommandKind.CMD_COMPARE_AND_WRITE_ALL]: comparesAll((entry) => (entry.remove ? remove(entry) : put(entry))),
+  [CommandKind.CMD_COMPARE_AND_PUT_ALL]: comparesAll(() => false),
+  [CommandKind.CMD_COMPARE_AND_WRITE_ALL]: comparesAll((entry) => entry.remove),
   [CommandKind.CMD_MERGE]: {
     ...WRITES,
     ttl: "keeps",
     copies: true,
     keys: "key",
+    writes: (command) => [computeOf(command)],
     check: ({ key, value }) => {
       checkKey(key);
       checkValue(value, "merge");
@@ -199,6 +215,7 @@ const RULES = {
     ...PUTS,
     blindly: "puts",
     keys: "entries",
+    writes: putsEntries,
     check: (command) => checkEntries(command, "putList"),
     readSet: nothing,
     decide: (_, { entries }) => applied(entries.map(put)),
@@ -207,6 +224,7 @@ const RULES = {
     ...WRITES,
     blindly: "puts",
     keys: "entries",
+    writes: putsEntries,
     check: checkPack,
     readSet: nothing,
     decide: "pack",
@@ -215,6 +233,7 @@ const RULES = {
     ...WRITES,
     conflicts: "none",
     keys: "key",
+    writes: ({ key }) => [{ kind: "sequence", key }],
     check: ({ key, step }) => {
       checkKey(key);
       if (step < 1) throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} is below 1`);
@@ -226,6 +245,7 @@ const RULES = {
     ...DELETES,
     blindly: "deletes",
     keys: "key",
+    writes: (command) => [deleteOf(command)],
     check: ({ key }) => checkKey(key),
     decide: (_, command) => applied([remove(command)]),
   },
@@ -233,12 +253,14 @@ const RULES = {
     ...DELETES,
     blindly: "deletes",
     keys: "entries",
+    writes: ({ entries }) => entries.map(deleteOf),
     check: (command) => checkEntries(command, "deleteList"),
     decide: (_, { entries }) => applied(entries.map(remove)),
   },
   [CommandKind.CMD_DELETE_RANGE]: {
     ...DELETES,
     keys: "range",
+    writes: ({ key, endKey }) => [{ kind: "deleteRange", key, endKey }],
     check: ({ key, endKey }) => checkRange(key, endKey),
     decide: "unbatched",
   },
@@ -246,6 +268,7 @@ const RULES = {
     ...DELETES,
     conflicts: "none",
     keys: "key",
+    writes: writesNothing,
     check: ({ key }) => checkKey(key),
     // Without a row, the sequence would restart at the floor.
     decide: (_, command, { sequenceFloor = 0 }) =>
@@ -311,6 +334,8 @@ export function needsSpace(command: Command): boolean {
 export function levelOf(command: Command): number {
   return ruleOf(command).level ?? MIN_LEVEL;
 }
+
+export const writesOf = (command: Command): readonly Write[] => ruleOf(command).writes(command);
 
 export function needsOwnEntry(command: Command): command is Command & { readonly kind: StandaloneKind } {
   return ruleOf(command).decide === "unbatched";

@@ -4,38 +4,15 @@
  */
 import { RheaError, TokenBucket, fromLatin1, isInRange, quoteKey, toLatin1, type Clock } from "@rhea/common";
 import { compileRules, type ValueRules } from "@rhea/common/value-rules";
-import { CommandKind, TxnStepKind, inventoryKey, type Command, type KeyPolicy, type WriteSender } from "@rhea/proto";
+import { CommandKind, inventoryKey, type Command, type KeyPolicy, type WriteSender } from "@rhea/proto";
 import { policyIn } from "../commands/policies.js";
-import { ruleOf, type CommandRule } from "../commands/table.js";
-import { CROSS_REGION_KINDS, isPut, isWrite, operationsOf } from "../transactions/operations.js";
+import { writesOf } from "../commands/table.js";
+import type { Write } from "../commands/writes.js";
 import type { Part, ReadonlyPolicies } from "./policy-index.js";
 
 /** A token is a millisecond of checking, so one user takes at most a fifth of the store's time. */
 const TIME_LIMIT = { burst: 200, msPerToken: 5 } as const;
 const BUSY_RETRY_MS = 250;
-
-/** `computed`: only apply knows the value. `none`: the key is deleted. */
-interface Write {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array | "computed" | "none";
-}
-
-const WRITING: ReadonlySet<CommandRule["conflicts"]> = new Set(["values", "prepare", "commit"]);
-
-function writesOf(command: Command): readonly Write[] {
-  const { kind, key, value, entries, txn } = command;
-  const { conflicts, keys, blindly } = ruleOf(command);
-  if (!WRITING.has(conflicts) || kind === CommandKind.CMD_PURGE_HISTORY) return [];
-  if (keys === "key") return [{ key, value: kind === CommandKind.CMD_MERGE ? "computed" : (value ?? "none") }];
-  if (!CROSS_REGION_KINDS.has(kind))
-    return entries.map((entry) => ({ key: entry.key, value: blindly === "deletes" ? "none" : entry.value }));
-  // A procedure's keys are prepared as gets that share nothing.
-  const isProcedure = txn?.kind === TxnStepKind.TXN_PREPARE ? !txn.sharesReads : kind === CommandKind.CMD_EXECUTE;
-  return operationsOf(command).flatMap((entry): Write[] => {
-    if (isWrite(entry)) return [{ key: entry.key, value: isPut(entry) ? entry.value : "none" }];
-    return isProcedure ? [{ key: entry.key, value: "computed" }] : [];
-  });
-}
 
 const violation = (key: Uint8Array, why: string): RheaError =>
   new RheaError("POLICY_VIOLATION", `key ${quoteKey(key)} ${why}`);
@@ -70,37 +47,46 @@ export class PolicyEnforcer {
       if (command.kind === CommandKind.CMD_SET_POLICY)
         this.#timed(writer.user, () => compileRules(policyIn(command).rules));
       if (policies.isEmpty || writer.isRestore) return undefined;
-      if (command.kind === CommandKind.CMD_DELETE_RANGE) return this.#refusalOfRange(policies, command);
-      for (const write of writesOf(command))
-        for (const part of policies.at(toLatin1(write.key))) {
-          const refusal = this.#refusalOfWrite(part, write, writer);
-          if (refusal !== undefined) return refusal;
-        }
+      for (const write of writesOf(command)) {
+        const refusal = this.#refusalOfWrite(policies, write, writer);
+        if (refusal !== undefined) return refusal;
+      }
       return undefined;
     } catch (error) {
       return RheaError.from(error);
     }
   }
 
-  #refusalOfRange(policies: ReadonlyPolicies, { key, endKey }: Command): RheaError | undefined {
-    const [start, end] = [toLatin1(key), toLatin1(endKey)];
+  #refusalOfWrite(policies: ReadonlyPolicies, write: Write, writer: WriteSender): RheaError | undefined {
+    const { kind, key } = write;
+    if (kind === "deleteRange") return this.#refusalOfRange(policies, toLatin1(key), toLatin1(write.endKey));
+    if (kind !== "put" && kind !== "compute" && kind !== "delete") return undefined;
+    for (const part of policies.at(toLatin1(key))) {
+      const refusal = this.#refusalByPolicy(part, write, writer);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
+  #refusalOfRange(policies: ReadonlyPolicies, start: string, end: string): RheaError | undefined {
     for (const { policy } of policies.overlapping({ start, end }))
       for (const declared of this.#compile(policy).protectedKeys)
         if (isInRange(declared, start, end)) return protectedError(fromLatin1(declared), policy);
     return undefined;
   }
 
-  #refusalOfWrite({ policy }: Part, { key, value }: Write, { user, inventories }: WriteSender): RheaError | undefined {
+  #refusalByPolicy({ policy }: Part, write: Write, { user, inventories }: WriteSender): RheaError | undefined {
+    const { key } = write;
     const compiled = this.#compile(policy);
     if (compiled.protectedKeys.has(toLatin1(key)) && !inventories.includes(inventoryKey(policy)))
       return protectedError(key, policy);
-    if (value === "none" || policy.rules.length === 0) return undefined;
+    if (write.kind === "delete" || policy.rules.length === 0) return undefined;
     const name = Buffer.from(key).toString("utf8", Buffer.byteLength(policy.prefix));
     const ruleText = (pattern: string): string => `rule ${JSON.stringify(pattern)} of RheaData ${policy.name}`;
     return this.#timed(user, () => {
       const rules = (compiled.rules ??= compileRules(policy.rules));
-      if (value !== "computed") {
-        const found = rules.violation(name, value);
+      if (write.kind === "put") {
+        const found = rules.violation(name, write.value);
         return found && valueError(key, ruleText(found.pattern), found.reason);
       }
       const pattern = rules.patternFor(name);

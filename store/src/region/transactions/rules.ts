@@ -28,6 +28,7 @@ import {
   type View,
 } from "../commands/decision.js";
 import { EXECUTE_RULE, valuesTooLarge } from "../commands/execute.js";
+import { computeOf, deleteOf, putOf, writesNothing, type Write } from "../commands/writes.js";
 import { decodeIntentRow, encodeIntentRow, withShare, withoutAttempt, type IntentRow } from "./intent-row.js";
 import {
   changeOf,
@@ -213,6 +214,14 @@ const query = (view: View, command: Command): Decision => ({
 const forget = (view: View, command: Command): Decision =>
   applied(recordOf(view, command) === null ? [] : [{ key: recordKey(command), value: undefined }]);
 
+/** `isProcedure`: its keys are listed as gets, and it may write any of them. */
+function declaredWrites(command: Command, isProcedure: boolean): Write[] {
+  return operationsOf(command).flatMap((entry) => {
+    if (isWrite(entry)) return isPut(entry) ? putOf(entry) : deleteOf(entry);
+    return isProcedure ? computeOf(entry) : [];
+  });
+}
+
 const SHARED = {
   keys: "entries",
   // It depends on the entries: see `needsSpace`.
@@ -220,13 +229,19 @@ const SHARED = {
   viewedBytes: TRANSACTION_LIMITS.requestBytes + TRANSACTION_LIMITS.resultBytes,
 } as const;
 const STEP = { ...SHARED, from: "store", check: stepOf } as const;
-const RECORD_STEP = { ...STEP, conflicts: "none", readSet: (command: Command) => [recordKey(command)] } as const;
+const RECORD_STEP = {
+  ...STEP,
+  conflicts: "none",
+  writes: writesNothing,
+  readSet: (command: Command) => [recordKey(command)],
+} as const;
 
 export const TRANSACTION_RULE = {
   ...SHARED,
   from: "client",
   conflicts: "values",
   blindly: "deletes",
+  writes: (command: Command) => declaredWrites(command, false),
   check: checkTransaction,
   readSet: ({ entries }: Command) => readKeys(entries),
   decide: evaluate,
@@ -236,12 +251,14 @@ export const STEP_RULES = {
   [TxnStepKind.TXN_PREPARE]: {
     ...STEP,
     conflicts: "prepare",
+    writes: (command: Command) => declaredWrites(command, !stepOf(command).sharesReads),
     readSet: ({ entries }: Command) => [...readKeys(entries), ...entries.map(intentKey)],
     decide: prepare,
   },
   [TxnStepKind.TXN_COMMIT]: {
     ...STEP,
     conflicts: "commit",
+    writes: (command: Command) => declaredWrites(command, command.kind === CommandKind.CMD_EXECUTE),
     blindly: "deletes",
     readSet: (command: Command) => readKeys(localEntries(command, operationsOf(command))),
     decide: commit,
@@ -250,6 +267,7 @@ export const STEP_RULES = {
     ...STEP,
     conflicts: "none",
     blindly: "deletes",
+    writes: ({ entries }: Command) => entries.map(({ key }): Write => ({ kind: "resolve", key })),
     readSet: ({ entries }: Command) => entries.map(intentKey),
     decide: resolve,
   },

@@ -121,11 +121,7 @@ module.exports = {
       severity: "error",
       from: {
         path: "^[^/]+/src/",
-        pathNot: [
-          "^store/src/env-node/(?:leveldb/(?:batch|binding|database|iterator)|stopped-store)\\.ts$",
-          "\\.test\\.ts$",
-          "/testing/",
-        ],
+        pathNot: ["^store/src/env-node/leveldb/(?:batch|binding|database)\\.ts$", "\\.test\\.ts$", "/testing/"],
       },
       to: { path: "node_modules/classic-level/" },
     },

@@ -1,7 +1,9 @@
 // Puts Rhea's build of the binding among classic-level's prebuilt binaries, where that package prefers it. As a
-// program, this is the `postinstall` script of the packages that open LevelDB.
+// program, this is the `postinstall` script of the packages that open LevelDB. A store runs it with
+// `--required` if npm has skipped that.
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, globSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, globSync, mkdirSync, readFileSync, readdirSync } from "node:fs";
+import { renameSync, rmSync, rmdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { CLASSIC_LEVEL, HOST, SOURCE_HASH, compileBinding } from "./compile.mjs";
@@ -45,18 +47,19 @@ export async function shippedBuild(arch) {
 }
 
 /**
- * Installs the binary that a release has shipped beside this file, or else compiles one. If neither loads, it says so
- * and leaves the stock binary in use. Never rejects.
+ * Installs the binary that a release has shipped beside this file, or else compiles one. If neither loads, it gives
+ * `warn` the cause. The stock binary then remains, with which a store opens no LevelDB. Never rejects.
  *
  * @param {{ classicLevel?: string, env?: NodeJS.ProcessEnv, warn?: (message: string) => void }} [options]
+ * @returns {Promise<boolean>} whether Rhea's build is installed
  */
-export async function installBinding({ classicLevel = CLASSIC_LEVEL, env = process.env, warn = console.error } = {}) {
+export async function installBinding({ classicLevel = CLASSIC_LEVEL, env = process.env, warn = warnOnStderr } = {}) {
   const place = placeOf(HOST, existsSync("/etc/alpine-release") ? "musl" : "glibc");
   const [installed, shipped] = [join(classicLevel, place), fileURLToPath(new URL(place, import.meta.url))];
-  if (existsSync(installed)) return;
+  if (existsSync(installed)) return true;
   try {
     for (const path of globSync(INSTALLED_BUILDS, { cwd: classicLevel }))
-      if (basename(path) !== basename(place)) rmSync(join(classicLevel, path), { force: true });
+      if (basename(path) !== basename(place)) removeBuild(join(classicLevel, path));
     const isShipped = existsSync(shipped) && loadError(shipped) === undefined;
     const binary = isShipped ? shipped : await compileBinding(HOST, env);
     const problem = isShipped ? undefined : loadError(binary);
@@ -64,12 +67,26 @@ export async function installBinding({ classicLevel = CLASSIC_LEVEL, env = proce
     mkdirSync(dirname(installed), { recursive: true });
     copyFileSync(binary, `${installed}.${process.pid}`);
     renameSync(`${installed}.${process.pid}`, installed);
+    return true;
   } catch (error) {
-    warn(
-      `warning: ${/** @type {Error} */ (error).message}\n` +
-        "Rhea keeps the prebuilt binding, which verifies no read, and so verifies all tables at each start.",
-    );
+    warn(/** @type {Error} */ (error).message);
+    return false;
   }
+}
+
+/** @param {string} cause */
+function warnOnStderr(cause) {
+  console.error(`warning: ${cause}\nRhea tries again at its first start, and stores no data in LevelDB until then.`);
+}
+
+/**
+ * An empty folder goes too. The loader would prefer it to that of macOS's stock binary, and find nothing.
+ *
+ * @param {string} path
+ */
+function removeBuild(path) {
+  rmSync(path, { force: true });
+  if (readdirSync(dirname(path)).length === 0) rmdirSync(dirname(path));
 }
 
 /**
@@ -84,4 +101,7 @@ function loadError(binary) {
   return status === 0 ? undefined : (signal ?? String(stderr).trim());
 }
 
-if (import.meta.main) await installBinding();
+if (import.meta.main) {
+  if (!process.argv.includes("--required")) await installBinding();
+  else if (!(await installBinding({ warn: console.error }))) process.exitCode = 1;
+}

@@ -28,12 +28,19 @@ describe("installing LevelDB's binding", function () {
   });
 
   it("keeps only the prebuilt binary without a compiler, and says so", async () => {
-    assert.match(await install({ PATH: inFolder() }), /needs the C\+\+ compiler c\+\+[^]*keeps the prebuilt binding/);
+    assert.match(await install({ PATH: inFolder() }), /needs the C\+\+ compiler c\+\+/);
     assert.deepEqual(binaries(), [STOCK]);
   });
 
+  it("leaves no empty folder, which would hide the prebuilt binary of macOS", async () => {
+    mkdirSync(inFolder("package/prebuilds/darwin-arm64"));
+    writeFileSync(inFolder("package/prebuilds/darwin-arm64/rhea-outdated.node"), "");
+    await install({ PATH: inFolder() });
+    assert.deepEqual(readdirSync(inFolder("package/prebuilds")), ["any"]);
+  });
+
   it("keeps the prebuilt binary if the compiler fails, and caches nothing", async () => {
-    assert.match(await install(brokenCompiler("echo no C++23 >&2; exit 1")), /cc failed to compile .*\nno C\+\+23\n/);
+    assert.match(await install(brokenCompiler("echo no C++23 >&2; exit 1")), /cc failed to compile .*\nno C\+\+23$/);
     assert.deepEqual([binaries(), readdirSync(inFolder("cache/rhea-binding"))], [[STOCK], []]);
   });
 

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { folderPerTest } from "@rhea/testkit";
 import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
@@ -74,9 +74,49 @@ describe("the package rhea serves a put when it is installed from", function () 
     }
   }
 
-  it("the tarball of npm pack", async () => {
+  /** As if npm had skipped the install script of a package without compiled binaries. */
+  async function useWithoutBinding(folder: string): Promise<void> {
+    const bin = `${folder}/node_modules/.bin`;
+    const builds = () => globSync("node_modules/**/prebuilds/*/rhea-*.node", { cwd: folder });
+    for (const path of builds()) rmSync(`${folder}/${path}`);
+    const env = { ...USER_ENVIRONMENT, CXX: "no-compiler" };
+    const attempt = (name: string, ...args: string[]) =>
+      spawnSync(`${bin}/${name}`, args, { cwd: folder, env, encoding: "utf8", timeout: 120_000 });
+    const ports = ["--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0"];
+    const pdFlags = ["--name", "pd", "--data-dir", at("pd"), "--initial-state", "new", "--insecure", ...ports];
+    for (const { status, stderr } of [attempt("rhea"), attempt("rhea-pd", ...pdFlags)]) {
+      assert.notEqual(status, 0);
+      assert.match(stderr, /needs the C\+\+ compiler no-compiler/);
+    }
+
+    rmSync(`${folder}/.rhea`, { recursive: true });
+    const [pd = ""] = await freeAddresses(1);
+    const rhea = launch(`${bin}/rhea`, ["--port-base", pd.split(":")[1]!], undefined, {
+      cwd: folder,
+      env: { CXX: env.CXX },
+    });
+    try {
+      const [, dataDir = ""] = await rhea.says(/settings are in (\S+)[^]*THROWAWAY cluster/, 120_000);
+      exec(folder, `${bin}/rheactl`, "--pd", pd, "put", "a", "2");
+      assert.equal(exec(folder, `${bin}/rheactl`, "--pd", pd, "get", "a").trim(), "2");
+      await rhea.stop("SIGINT");
+      assert.deepEqual(
+        [dataDir, `${folder}/.rhea`].filter((path) => existsSync(path)),
+        [],
+      );
+    } finally {
+      await rhea.stop("SIGKILL");
+    }
+
+    const server = launch(`${bin}/rhea-pd`, pdFlags);
+    await server.says(/ready: /, 300_000).finally(() => server.stop("SIGTERM"));
+    assert.equal(builds().length, 1, "the first start with a compiler builds the binding");
+  }
+
+  it("the tarball of npm pack, and without a compiler as a throwaway cluster", async () => {
     const release = prebuiltRelease();
     await installAndUse(release === undefined ? pack(inClone("")) : `${release}/${TARBALL}`);
+    await useWithoutBinding(at("my project"));
   });
 
   it("npm pack in a fresh clone, globally @long", async () => {

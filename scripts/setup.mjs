@@ -30,7 +30,7 @@ export async function setup({ root = ROOT, build = true, scope = "all" } = {}) {
       if (build && buildIsStale(root, scope)) await runBuild(root, scope);
     });
   }
-  if (!build) return;
+  if (!build || scope === "product") return; // the programs install the binding when they first need it
   const { installBinding } = await import("../binding/install.mjs"); // needs installed dependencies
   await installBinding();
 }

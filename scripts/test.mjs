@@ -1,9 +1,9 @@
 // `npm test` and `npm run test:SUITE`: builds the clone, runs one suite (mocha/suites.mjs), and ends with
 // `N passed, N failed`. `npm test -- raft store` runs the suite's tests in these folders or files alone, and `--jobs N`
-// sets how many processes run at once. `--prebuilt` tests with classic-level's prebuilt binary instead of Rhea's build.
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+// sets how many processes run at once.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { constants } from "node:os";
-import { basename, join, relative, resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { setInterval } from "node:timers";
 import { parseArgs } from "node:util";
 import { canIsolate, defaultConcurrency, schedule } from "./mocha/schedule.mjs";
@@ -22,7 +22,7 @@ const MOCHA = [
   "--forbid-only",
 ];
 
-const { command, jobs, concurrency, isVerbose, isPrebuilt } = readArguments();
+const { command, jobs, concurrency, isVerbose } = readArguments();
 const totals = { passed: 0, failed: 0, skipped: 0, jobs: 0 };
 /**
  * @type {string[]} What failed, a line each: printed again at the very end, where a log that was cut still shows it.
@@ -36,7 +36,6 @@ function readArguments() {
     const options = /** @type {const} */ ({
       suite: { type: "string", default: "quick" },
       jobs: { type: "string" },
-      prebuilt: { type: "boolean" },
     });
     const { values, positionals } = parseArgs({ options, allowPositionals: true });
     const command = COMMANDS.get(values.suite);
@@ -60,7 +59,6 @@ function readArguments() {
       jobs,
       concurrency,
       isVerbose: chosen.length > 0 || values.suite !== "quick",
-      isPrebuilt: values.prebuilt,
     };
   } catch (error) {
     return exitWith(2, error);
@@ -144,11 +142,6 @@ const scratch = mkdtempSync(join(ROOT, ".cache", "tests-"));
 process.on("exit", () => rmSync(scratch, { recursive: true, force: true }));
 for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"]))
   process.on(signal, () => process.exit(128 + constants.signals[signal]));
-if (isPrebuilt) {
-  const filter = (/** @type {string} */ path) => !basename(path).startsWith("rhea-");
-  cpSync(join(ROOT, "node_modules/classic-level/prebuilds"), join(scratch, "prebuilds"), { recursive: true, filter });
-  process.env.CLASSIC_LEVEL_PREBUILD = scratch; // where its loader, node-gyp-build, looks instead
-}
 // needs esbuild, which a fresh clone has only just installed
 const { compileTests, withSourcePositions } = await import("./mocha/compile.mjs");
 const groups = jobs.map(({ files }) => files);

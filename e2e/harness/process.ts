@@ -36,14 +36,25 @@ export interface Running {
 
 const alive = new Map<ChildProcess, Promise<Ended>>();
 
-/** Starts a program. Nothing of the caller's settings reaches it; a store or PD may serve without TLS and key. */
-export function launch(program: string, args: readonly string[], input?: string | Buffer): Running {
+interface Place {
+  readonly cwd: string;
+  /** Added to the usual variables. */
+  readonly env: Readonly<Record<string, string>>;
+}
+
+function environmentOf(program: string): NodeJS.ProcessEnv {
   const env = Object.entries(process.env).filter(([name]) => !name.startsWith("RHEA_") && name !== "NODE_OPTIONS");
   // No test leaves a cache in the home folder, or finds that of another.
   if (program === PROGRAMS.rheactl) env.push(["RHEA_CACHE_DIR", process.env["RHEA_CACHE_DIR"] ?? ""]);
+  return { ...Object.fromEntries(env), ...memberEnvironmentOn(availableParallelism()), RHEA_INSECURE: "true" };
+}
+
+/** Starts a program. Nothing of the caller's settings reaches it; a store or PD may serve without TLS and key. */
+export function launch(program: string, args: readonly string[], input?: string | Buffer, place?: Place): Running {
   const child = spawn(process.execPath, [program, ...args], {
     stdio: ["pipe", "pipe", "pipe"],
-    env: { ...Object.fromEntries(env), ...memberEnvironmentOn(availableParallelism()), RHEA_INSECURE: "true" },
+    env: { ...environmentOf(program), ...place?.env },
+    cwd: place?.cwd,
   });
   let [out, err] = ["", ""];
   const listeners = new Set<() => void>();

@@ -29,7 +29,7 @@ export function withCommonJs(files) {
  * @param {string} code
  */
 function toCommonJs(path, code) {
-  return transformSync(code, {
+  return transformSync(code.replaceAll("import.meta.url", 'require("node:url").pathToFileURL(__filename).href'), {
     // With this extension, default imports of CommonJS packages mean what they mean in Node.
     sourcefile: path.replace(/\.js$/, ".mjs"),
     format: "cjs",

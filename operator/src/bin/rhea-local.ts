@@ -13,6 +13,7 @@ const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 runMain("rhea-local", (context) =>
   runLocalCli(context, {
     commands: CHECKOUT_COMMANDS,
+    root: ROOT,
     programs: programsIn(ROOT),
     defaultDataDir: `${ROOT}.rhea`,
     defaultFile: `${ROOT}examples/rheacluster.yaml`,

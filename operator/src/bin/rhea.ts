@@ -8,5 +8,10 @@ import { INSTALLED_COMMANDS, programsIn } from "../platforms/process/index.js";
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 runMain("rhea", (context) =>
-  runLocalCli(context, { commands: INSTALLED_COMMANDS, programs: programsIn(ROOT), defaultDataDir: ".rhea" }),
+  runLocalCli(context, {
+    commands: INSTALLED_COMMANDS,
+    root: ROOT,
+    programs: programsIn(ROOT),
+    defaultDataDir: ".rhea",
+  }),
 );

@@ -11,6 +11,8 @@ import { PORT_BASE_RANGE, isPortBase } from "../platforms/process/port-base.js";
 export interface Installation {
   readonly commands: CommandNames;
   readonly programs: Programs;
+  /** The folder of the clone or the package. */
+  readonly root: string;
   readonly defaultDataDir: string;
   /** Default: the built-in cluster, written to the data directory. */
   readonly defaultFile?: string;

@@ -2,10 +2,12 @@ import { RheaError } from "@rhea/common";
 import type { MainContext } from "@rhea/common/env-node";
 import { inspectLocalCluster, renderStatus, resetLocalCluster, stopLocalCluster } from "../platforms/process/index.js";
 import { addressesLine } from "./addresses.js";
+import { bindingProblem } from "./binding.js";
 import { parseOptions, type Installation, type Options } from "./command.js";
 import { confirm } from "./confirm.js";
 import { runEphemeral } from "./ephemeral/run.js";
 import { runCluster } from "./run.js";
+import { runThrowaway } from "./throwaway.js";
 
 /** The main function of `rhea` and `npm start`. */
 export async function runLocalCli(context: MainContext, installation: Installation): Promise<void> {
@@ -14,7 +16,10 @@ export async function runLocalCli(context: MainContext, installation: Installati
   if (options.status === true) return showStatus(options, installation);
   if (options.stop === true) return stop(options, installation);
   if (options.reset === true) return reset(options, installation);
-  if (options.ephemeral === true) process.exit(await runEphemeral(options, installation, context));
+  const problem = await bindingProblem(installation);
+  const engine = problem === undefined ? undefined : "memory";
+  if (options.ephemeral === true) process.exit(await runEphemeral(options, installation, context, engine));
+  if (problem !== undefined) return runThrowaway(options, installation, context.shutdown, problem);
   return runCluster(options, installation, context.shutdown);
 }
 

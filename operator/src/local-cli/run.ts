@@ -18,11 +18,15 @@ const ONCE_TIMEOUT_MS = 120_000;
 /** Events that are kept for the dashboard. */
 const MAX_EVENTS = 50;
 
-/** Resolves when the cluster has stopped or, with `--once`, is Ready. `shutdown` resolves with the name of a signal. */
+/**
+ * Resolves when the cluster has stopped or, with `--once`, is Ready. `shutdown` resolves with the name of a signal.
+ * `throwaway` is the notice of a cluster whose data the caller deletes, and selects the memory engine.
+ */
 export async function runCluster(
   options: Options,
   installation: Installation,
   shutdown: Promise<string>,
+  throwaway?: readonly string[],
 ): Promise<void> {
   const { commands, programs, defaultDataDir, defaultFile } = installation;
   const { dataDir, portBase, once = false, json = false } = options;
@@ -40,6 +44,7 @@ export async function runCluster(
     "",
     ...(dashboard === undefined ? [] : [`dashboard: ${dashboard.url}`]),
     ...renderHints(status, once ? undefined : file, shownDataDir, commands),
+    ...(throwaway ?? []),
   ];
   const events: OperatorEvent[] = [];
   const isLive = screen.isLive && !once && !json;
@@ -49,6 +54,7 @@ export async function runCluster(
     namedFile: named === undefined ? undefined : resolve(named),
     place,
     portBase,
+    engine: throwaway && "memory",
     gateway: options.gateway,
     programs,
     commands,
@@ -60,7 +66,8 @@ export async function runCluster(
     ...(isLive ? { onStatus: (status) => screen.draw(render(status, screen.columns())) } : {}),
   });
   const stopped = stopRequested.then(async (reason) => {
-    screen.event(`${reason}: stopping the stores, then the placement driver; data is kept in ${cluster.dataDir}`);
+    const fate = throwaway ? "its data is deleted" : `data is kept in ${cluster.dataDir}`;
+    screen.event(`${reason}: stopping the stores, then the placement driver; ${fate}`);
     await cluster.stop();
   });
   // A program that waits for Ready must learn of a failure. For a person, the operator keeps trying.

@@ -32,6 +32,7 @@ export const PD_CONFIG = {
     doc: "host:port of the status pages (HTTP)",
   },
   dataDir: { type: "string", isPath: true, required: true, doc: "data directory" },
+  engine: { type: "string", default: "leveldb", values: ["leveldb", "memory"], doc: "the key-value engine" },
   join: {
     type: "strings",
     default: [],

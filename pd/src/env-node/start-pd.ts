@@ -5,7 +5,6 @@ import { nodeClock, nodeDisk, nodeRng, nodeScheduler, type ProcessAuditLog } fro
 import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { auditedNet, isEngineDamage } from "@rhea/store";
-import { logRepair, openLevelKv } from "@rhea/store/env-node";
 import {
   DEFAULT_SETTINGS,
   mergeSettings,
@@ -17,6 +16,7 @@ import {
 import { startMember, type MemberConfig, type RunningPd } from "../process/index.js";
 import type { PD_CONFIG } from "./config-schema.js";
 import { loadPlugins } from "./load-plugins.js";
+import { openPdKv } from "./open-kv.js";
 import { statusPages } from "./status-pages.js";
 
 /** The values of `rhea-pd`'s keys. */
@@ -37,14 +37,7 @@ export async function startPd(
   return startMember(member, {
     env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
     plugins: await loadPlugins(config.plugins, logger),
-    openKv: (directory) =>
-      openLevelKv({
-        directory,
-        cacheBytes: 8 << 20,
-        writeBufferBytes: 8 << 20,
-        onRepair: logRepair(logger),
-        scrub: { bytesPerSecond: 1 << 20, logger },
-      }),
+    openKv: (directory) => openPdKv(config.engine, directory, logger),
     openStatus: (pd) =>
       startStatusServer({ address: config.statusAddress, ...statusAccess, routes: statusPages(pd, stats) }),
     onFatal: (error) => onFatal(lostIfDamaged(error, config.dataDir)),

@@ -23,7 +23,7 @@ import type { ScratchStore } from "../kv/undo/scratch-store.js";
 import { UndoLog } from "../kv/undo/undo-log.js";
 import { FlushPacer } from "./flush-pacer.js";
 import type { DatabaseBatch } from "./leveldb/batch.js";
-import { loadedBinding } from "./leveldb/binding.js";
+import { verifyingLevel } from "./leveldb/binding.js";
 import type { Database } from "./leveldb/database.js";
 import { openError, writeError } from "./leveldb/errors.js";
 import { openRepaired, type RepairListener } from "./leveldb/repair.js";
@@ -76,7 +76,7 @@ const LEVEL_0_RECOUNT = { writeBufferRatio: 1 / 8, whileBehindMs: 250 } as const
 
 /**
  * Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if its files are
- * damaged, DISK_FAILED else.
+ * damaged, INVALID_CONFIG without Rhea's build of the binding, DISK_FAILED else.
  */
 export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   const { directory, cacheBytes = 64 * MIB } = options;
@@ -90,7 +90,8 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
     // rest.
     maxOpenFiles: 8_000,
   };
-  const scrub = options.scrub && new ScrubThread(directory, options.scrub, (await loadedBinding()).verifiesBlocks);
+  await verifyingLevel(); // before a scrubber reads the tables
+  const scrub = options.scrub && new ScrubThread(directory, options.scrub);
   let database: Database | undefined;
   try {
     // First, because opening can start a compaction.

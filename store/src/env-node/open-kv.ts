@@ -5,6 +5,7 @@ import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import type { StoreConfig } from "../process/config.js";
 import { openLevelKv } from "./leveldb-engine.js";
+import { lockDirectory } from "./leveldb/directory-lock.js";
 import { logRepair } from "./leveldb/repair-log.js";
 import { memoryLockOf } from "./stopped-store.js";
 
@@ -41,7 +42,10 @@ export async function openStoreKv(
       scrub: { bytesPerSecond: config["leveldb.scrubRateBytes"], logger, onPhase },
     });
   }
-  // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.
-  const lock = await openLevelKv({ directory: memoryLockOf(directory), cacheBytes: 0, writeBufferBytes: 65_536 });
-  return openMemoryKv({ disk: nodeDisk, directory, lock });
+  return openLockedMemoryKv(directory);
+}
+
+/** Opens the `memory` engine. Throws LOCKED if another process has its journal. */
+export async function openLockedMemoryKv(directory: string): Promise<KvEngine> {
+  return openMemoryKv({ disk: nodeDisk, directory, lock: await lockDirectory(memoryLockOf(directory)) });
 }

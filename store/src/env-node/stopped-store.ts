@@ -3,8 +3,8 @@ import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { isError, RheaError } from "@rhea/common";
-import { ClassicLevel } from "classic-level";
 import { dataDirectoryOf } from "../process/config.js";
+import { anyLevel } from "./leveldb/binding.js";
 
 /** Where the memory engine in `directory` keeps its lock. */
 export const memoryLockOf = (directory: string): string => `${directory}-lock`;
@@ -29,7 +29,7 @@ export async function lockStoppedStore(storeDirectory: string): Promise<HeldLock
   const scratch = await mkdtemp(join(tmpdir(), "rhea-offline-"));
   const release = (): Promise<void> => rm(scratch, { recursive: true, force: true });
   await symlink(lock, join(scratch, "LOCK"));
-  const level = new ClassicLevel(scratch);
+  const level = new (await anyLevel())(scratch);
   try {
     await level.open();
   } catch (cause) {

@@ -27,6 +27,7 @@ export async function runEphemeral(
   options: Options,
   installation: Installation,
   context: MainContext,
+  engine: "memory" | undefined,
 ): Promise<number> {
   const { command } = options;
   // A closed terminal or pipe must not cut the orderly stop short.
@@ -50,6 +51,7 @@ export async function runEphemeral(
       dataDir,
       source: setup.source,
       tls: setup.team?.tls,
+      engine,
       ports: "free",
       gateway: options.gateway && setup.team?.hasGateway !== false,
       programs: installation.programs,

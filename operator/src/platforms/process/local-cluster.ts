@@ -146,6 +146,7 @@ class Operator implements LocalCluster {
       programs: options.programs ?? BUILT_PROGRAMS,
       killOnExit: options.killOnExit,
       tls: options.tls,
+      engine: options.engine,
       onEvent: (line) => this.#emit(line),
       onEnd: () => this.#wakeup.notify(),
     });

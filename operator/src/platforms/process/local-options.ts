@@ -35,6 +35,8 @@ export interface LocalClusterOptions {
   readonly gateway?: boolean | undefined;
   /** Runs the cluster with TLS and these users. The source must be a fixed cluster with the certificates' id. */
   readonly tls?: LocalTls | undefined;
+  /** Overrides the engine of stores and PD members. For a directory that is deleted with the cluster. */
+  readonly engine?: "memory" | undefined;
   /** The commands that messages suggest. Default: those of a checkout. */
   readonly commands?: CommandNames;
   /** Default: the built programs of this project. */

@@ -46,6 +46,7 @@ export interface PlatformOptions {
   /** Kills the processes if this one ends before `close()`. Default false. */
   readonly killOnExit?: boolean | "unless-adopted" | undefined;
   readonly tls?: LocalTls | undefined;
+  readonly engine?: "memory" | undefined;
   /** Writes nothing, for inspection from another process. Default false. */
   readonly isReadOnly?: boolean;
 }

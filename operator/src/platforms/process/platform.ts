@@ -309,7 +309,7 @@ export class Platform {
     if (initialised) requireDirectory(name, layout.pdDir(name));
     else if (isFirst) await this.#reuseLostPdPorts(name);
     const entry = await this.#takePorts(this.#entryOf("PD member", name), pdPort(ordinal, this.#state.portBase));
-    const config = pdConfig(layout, this.#state, entry, desired, isFirst);
+    const config = { ...pdConfig(layout, this.#state, entry, desired, isFirst), engine: this.#options.engine };
     const process = await this.#launch("pd", name, programs.pd, config);
     await this.#updateEntry(name, { process, settings: pdStartedWith(desired), joins: !isFirst });
     writeClusterFile(layout, this.#state);
@@ -322,7 +322,10 @@ export class Platform {
     const { portBase } = this.#state;
     const etcd = etcdPort(before.ordinal, portBase);
     const entry = await this.#takePorts(before, storePort(before.ordinal, portBase), etcd);
-    const config = storeConfig(layout, this.#state, entry, desired);
+    const config = storeConfig(layout, this.#state, entry, {
+      ...desired,
+      engine: this.#options.engine ?? desired.engine,
+    });
     const process = await this.#launch("store", name, programs.store, config);
     await this.#updateEntry(name, { process, settings: startedWith(this.#state, desired) });
     writeClusterFile(layout, this.#state);

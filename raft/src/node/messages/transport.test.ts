@@ -52,7 +52,7 @@ describe("raft host: transport", () => {
     await cluster.start(1);
     const { error } = await ping({ ...good, featureLevel: MIN_LEVEL - 1 });
     equal(error?.code, "VERSION_UNSUPPORTED");
-    match(error.message, /upgrade the whole cluster to 0\.5\.0 first/);
+    match(error.message, /upgrade the whole cluster to 0\.6\.0 first/);
   });
 
   it("refuses handshakes of other clusters, versions, addressees and older incarnations, with typed errors", async () => {

@@ -1,86 +1,63 @@
 /**
- * What differs between classic-level's prebuilt binary and Rhea's build of it (binding/README.md), which verifies every
- * block that it reads.
+ * Loads classic-level with Rhea's build of its binding (binding/README.md). The package's own binary verifies no
+ * checksum, so it may hold a lock, but never data.
  */
+import { execFile } from "node:child_process";
+import { existsSync, globSync } from "node:fs";
+import { createRequire } from "node:module";
 import { devNull } from "node:os";
-import { ClassicLevel } from "classic-level";
-import { EMPTY_BYTES, fromLatin1, invariant, toLatin1 } from "@rhea/common";
-import type { KvEntry } from "../../kv/engine.js";
-
-/** What an iterator's `nextv` returns. A scan without values has none. */
-export type NativeRows = readonly (readonly [key: Buffer, value: Buffer | undefined])[];
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import type { ClassicLevel } from "classic-level";
+import { RheaError } from "@rhea/common";
 
 export type Level = ClassicLevel<Buffer, Buffer>;
 
-export interface Binding {
-  /** Whether a read or a compaction fails at a damaged block. Otherwise they skip or misread it. */
-  readonly verifiesBlocks: boolean;
-  /** Options for every iterator. */
-  readonly iteratorOptions: object;
-  readonly entriesOf: (rows: NativeRows) => KvEntry[];
-  /** A value may be a view of all of them. */
-  readonly getMany: (level: Level, keys: readonly string[]) => Promise<(Buffer | undefined)[]>;
+interface Binding {
+  readonly Level: typeof ClassicLevel;
+  /** Why the binary is not Rhea's build. Undefined if it is. */
+  readonly problem: string | undefined;
 }
 
-const PREBUILT: Binding = {
-  verifiesBlocks: false,
-  iteratorOptions: {},
-  entriesOf: (rows) => rows.map(([key, value = EMPTY_BYTES]) => ({ key: toLatin1(key), value })),
-  getMany: (level, keys) => level.getMany(keys.map(fromLatin1)),
-};
-
-/** With the encodings, abstract-level passes the options on without a copy. */
-const PACKED_GET = { packed: true, keyEncoding: "buffer", valueEncoding: "buffer" };
-/** In place of the length of an absent value. */
-const ABSENT = 0xffff_ffff;
-
-const RHEA_BUILD: Binding = {
-  verifiesBlocks: true,
-  iteratorOptions: { packed: true },
-  entriesOf: ([row]) => unpack(row?.[0] ?? EMPTY_BYTES),
-  getMany: (level, keys) => level.getMany([packKeys(keys)], PACKED_GET).then(([all]) => unpackValues(keys.length, all)),
-};
-
-/** Repeats `bytes:u32le key`. One write of all keys is much faster than one for each. */
-function packKeys(keys: readonly string[]): Buffer {
-  const packed = fromLatin1(["", ...keys].join("\0\0\0\0"));
-  let at = 0;
-  for (const { length } of keys) at = packed.writeUInt32LE(length, at) + length;
-  return packed;
-}
-
-/** Takes `bytes:u32le value`, repeated. */
-function unpackValues(count: number, packed: Buffer = EMPTY_BYTES): (Buffer | undefined)[] {
-  const values: (Buffer | undefined)[] = [];
-  for (let at = 0; at < packed.length;) {
-    const bytes = packed.readUInt32LE(at);
-    at += 4;
-    values.push(bytes === ABSENT ? undefined : packed.subarray(at, (at += bytes)));
-  }
-  invariant(values.length === count, "LevelDB's binding was built from another version of the patch");
-  return values;
-}
-
-/** A slice repeats `keyBytes:u32le valueBytes:u32le key value`. */
-function unpack(slice: Buffer): KvEntry[] {
-  const entries: KvEntry[] = [];
-  for (let at = 0; at < slice.length;) {
-    const keyEnd = at + 8 + slice.readUInt32LE(at);
-    const end = keyEnd + slice.readUInt32LE(at + 4);
-    entries.push({ key: slice.toString("latin1", at + 8, keyEnd), value: slice.subarray(keyEnd, end) });
-    at = end;
-  }
-  return entries;
-}
+/** From this module: in a clone or a package of programs, and in a library, which has the store in `node_modules`. */
+const INSTALLERS = ["../../../../binding/install.mjs", "../../../../../../binding/install.mjs"];
 
 let loaded: Promise<Binding> | undefined;
 
-/** The binary that classic-level has loaded. */
-export const loadedBinding = (): Promise<Binding> => (loaded ??= identify());
+/** For databases without rows, whose lock is all that counts. */
+export const anyLevel = async (): Promise<typeof ClassicLevel> => (await (loaded ??= load())).Level;
 
-/** Rhea's build fills in `features` at every open. This one fails, because no directory can have its path. */
-async function identify(): Promise<Binding> {
+/** Throws INVALID_CONFIG, with the remedy, unless every read verifies its block. */
+export async function verifyingLevel(): Promise<typeof ClassicLevel> {
+  const { Level, problem } = await (loaded ??= load());
+  if (problem === undefined) return Level;
+  const why = "LevelDB's prebuilt binding would read a damaged block as absent keys, so Rhea opens no data with it";
+  throw new RheaError("INVALID_CONFIG", `${why}: ${problem}`);
+}
+
+async function load(): Promise<Binding> {
+  const failure = await installIfMissing(); // first, because classic-level chooses its binary when it is loaded
+  const { ClassicLevel: Level } = await import("classic-level");
+  // Rhea's build fills in `features` at every open. This one fails, because no directory can have its path.
   const options = { createIfMissing: false, features: { isRheaBuild: false } };
-  await new ClassicLevel(`${devNull}/none`, options).open().catch(() => undefined);
-  return options.features.isRheaBuild ? RHEA_BUILD : PREBUILT;
+  await new Level(`${devNull}/none`, options).open().catch(() => undefined);
+  const remedy = "run `npm rebuild --foreground-scripts` on a machine with a C++ compiler, and start again";
+  return { Level, problem: options.features.isRheaBuild ? undefined : failure || remedy };
+}
+
+/** Does the work of an install script that npm has skipped. Resolves with the cause if that fails, and else with "". */
+async function installIfMissing(): Promise<string> {
+  // An application's bundle has no installer, and in CommonJS no URL either.
+  const url: string = import.meta.url;
+  const installer = INSTALLERS.map((path) => URL.parse(path, url)).find((each) => each !== null && existsSync(each));
+  if (installer === undefined || installer === null) return "";
+  const cwd = dirname(createRequire(installer).resolve("classic-level"));
+  if (globSync(`prebuilds/${process.platform}-${process.arch}/rhea-*.node`, { cwd }).length > 0) return "";
+  const env = { ...process.env, NODE_OPTIONS: "" }; // it may preload the application's modules
+  const installing = promisify(execFile)(process.execPath, [fileURLToPath(installer), "--required"], { env });
+  return installing.then(
+    () => "",
+    (error: unknown) => (error as { stderr: string }).stderr.trim(),
+  );
 }

@@ -11,14 +11,15 @@
  * the gets that overlapped the step before it.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ClassicLevel, type DatabaseOptions } from "classic-level";
+import type { DatabaseOptions } from "classic-level";
 import { fromLatin1, type RheaError } from "@rhea/common";
 import type { KvIterator, KvRange, KvView } from "../../kv/engine.js";
 import { DatabaseBatch } from "./batch.js";
-import { loadedBinding, type Binding, type Level } from "./binding.js";
+import { verifyingLevel, type Level } from "./binding.js";
 import { isIoError, openError, readError, writeError } from "./errors.js";
 import { LogTracker, prepareDirectory } from "./files.js";
 import { Iterators, type LevelSnapshot } from "./iterator.js";
+import { getPacked } from "./packed-rows.js";
 import { scratchKey } from "./scratch-key.js";
 
 export type Tuning = Pick<
@@ -40,7 +41,6 @@ const SWITCH_POLL_MS = 2;
 export class Database implements KvView {
   readonly directory: string;
   readonly #level: Level;
-  readonly #binding: Binding;
   readonly #iterators: Iterators;
   readonly #logs: LogTracker;
   readonly #onFault: FaultListener | undefined;
@@ -54,23 +54,22 @@ export class Database implements KvView {
   /** The asynchronous gets in progress. */
   readonly #gets = new Set<Promise<unknown>>();
 
-  private constructor(level: Level, binding: Binding, onFault: FaultListener | undefined) {
+  private constructor(level: Level, onFault: FaultListener | undefined) {
     this.directory = level.location;
     this.#level = level;
-    this.#binding = binding;
-    this.#iterators = new Iterators(level, binding, (error) => this.#failRead(error));
+    this.#iterators = new Iterators(level, (error) => this.#failRead(error));
     this.#onFault = onFault;
     this.#logs = new LogTracker(level.location);
   }
 
-  /** Opens or creates a database. Throws LOCKED if another process has it, CORRUPTION or DISK_FAILED. */
+  /** Opens or creates a database. Throws LOCKED, CORRUPTION, DISK_FAILED, or as {@link verifyingLevel} does. */
   static async open(directory: string, tuning: Tuning, onFault?: FaultListener): Promise<Database> {
     try {
-      const binding = await loadedBinding();
+      const ClassicLevel = await verifyingLevel();
       await prepareDirectory(directory);
       const level: Level = new ClassicLevel(directory, { ...tuning, keyEncoding: "buffer", valueEncoding: "buffer" });
       await level.open();
-      return new Database(level, binding, onFault);
+      return new Database(level, onFault);
     } catch (error) {
       throw openError(directory, error);
     }
@@ -86,7 +85,7 @@ export class Database implements KvView {
 
   /** Reads the state of this moment on another thread. Writes may wait for it, so pass few keys. */
   async getMany(keys: readonly string[]): Promise<(Buffer | undefined)[]> {
-    const values = this.#binding.getMany(this.#level, keys);
+    const values = getPacked(this.#level, keys);
     this.#gets.add(values);
     try {
       return await values;

@@ -1,8 +1,11 @@
 /** LevelDB iterators that hold no snapshot. */
 import { fromLatin1, type RheaError } from "@rhea/common";
 import type { KvIterator, KvRange } from "../../kv/engine.js";
-import type { Binding, Level, NativeRows } from "./binding.js";
+import type { Level } from "./binding.js";
+import { unpackSlice } from "./packed-rows.js";
 import { SCAN_THREADS } from "./threads.js";
+
+const PACKED = { packed: true };
 
 export type LevelSnapshot = ReturnType<Level["snapshot"]>;
 
@@ -18,22 +21,20 @@ function withoutReferences(snapshot: LevelSnapshot): LevelSnapshot {
 /** Opens the iterators of one database, and limits how many of them read at a time. */
 export class Iterators {
   readonly #level: Level;
-  readonly #binding: Binding;
   readonly #failRead: (error: unknown) => RheaError;
   #readers = 0;
   readonly #waiting: (() => void)[] = [];
 
   /** `failRead` gets the error of a read, and returns the one to throw. */
-  constructor(level: Level, binding: Binding, failRead: (error: unknown) => RheaError) {
+  constructor(level: Level, failRead: (error: unknown) => RheaError) {
     this.#level = level;
-    this.#binding = binding;
     this.#failRead = failRead;
   }
 
   /** Scans the state of `snapshot`, which may be closed as soon as this returns. */
   open({ start, end, reverse = false }: KvRange, snapshot: LevelSnapshot, keysOnly = false): KvIterator {
     const iterator = this.#level.iterator({
-      ...this.#binding.iteratorOptions,
+      ...PACKED,
       gte: fromLatin1(start),
       ...(end !== "" && { lt: fromLatin1(end) }),
       reverse,
@@ -44,7 +45,7 @@ export class Iterators {
     });
     return {
       next: async (max) => {
-        let rows: NativeRows;
+        let rows: [slice: Buffer, unused: Buffer][];
         if (++this.#readers > SCAN_THREADS) await new Promise<void>((resolve) => this.#waiting.push(resolve));
         try {
           rows = await iterator.nextv(max);
@@ -54,7 +55,7 @@ export class Iterators {
           this.#readers--;
           this.#waiting.shift()?.();
         }
-        return this.#binding.entriesOf(rows);
+        return unpackSlice(rows[0]?.[0]);
       },
       close: () => iterator.close(),
     };

@@ -5,8 +5,6 @@ export interface ScrubWorkerData {
   readonly directory: string;
   readonly bytesPerSecond: number;
   readonly maxHeldTables: number;
-  /** Whether to verify the inputs of compactions, because LevelDB has not. */
-  readonly verifiesInputs: boolean;
 }
 
 /** The worker answers each request with `done`, after any other report that it causes. */

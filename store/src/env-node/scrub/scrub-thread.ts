@@ -11,10 +11,7 @@ import { WORKER_SOURCE } from "./gen/worker-source.js";
 import type { ScrubReport, ScrubRequest, ScrubWorkerData } from "./messages.js";
 import type { Damage } from "./scrubber.js";
 
-/**
- * Names the damage that was found while the database was open. Its tables may all verify later, but with the prebuilt
- * binding a compaction or a conditional write can have carried the damage into them.
- */
+/** Names the damage that was found while the database was open. Only a read or a whole pass would find it again. */
 export const DAMAGE_MARKER = "DAMAGED";
 /**
  * Makes the next start verify all tables. LevelDB maps them into memory, so a sector that cannot be read kills the
@@ -27,10 +24,8 @@ const HELD_TABLES_RATIO = 1 / 8;
 /** The limit of macOS, which has no file to read it from. */
 const USUAL_OPEN_FILES = 10_240;
 
-const PREBUILT_NOTICE = "uses the prebuilt binding, which verifies no read: see docs/guides/install.md#the-binding";
-
 export interface ScrubOptions {
-  /** The budget for verifying tables again. A start and the inputs of compactions do not count. */
+  /** The budget for verifying tables again. A start does not count. */
   readonly bytesPerSecond: number;
   readonly logger: Logger;
   /** Gets the progress of the verification at the start. */
@@ -43,7 +38,6 @@ type TableState = "verified" | "unverified" | "suspect";
 export class ScrubThread {
   readonly #directory: string;
   readonly #options: ScrubOptions;
-  readonly #verifiesBlocks: boolean;
   readonly #warnings: Logger;
   readonly #worker: Worker;
   readonly #failed = deferred();
@@ -54,15 +48,13 @@ export class ScrubThread {
   /** The first failure. */
   #refusal: RheaError | undefined;
 
-  /** @param verifiesBlocks whether LevelDB verifies what it reads */
-  constructor(directory: string, options: ScrubOptions, verifiesBlocks: boolean) {
+  constructor(directory: string, options: ScrubOptions) {
     this.#directory = directory;
     this.#options = options;
-    this.#verifiesBlocks = verifiesBlocks;
     this.#warnings = rateLimitedLogger(options.logger, nodeClock);
     const maxHeldTables = Math.floor(HELD_TABLES_RATIO * (maxOpenFiles() ?? USUAL_OPEN_FILES));
     const { bytesPerSecond } = options;
-    const workerData: ScrubWorkerData = { directory, bytesPerSecond, maxHeldTables, verifiesInputs: !verifiesBlocks };
+    const workerData: ScrubWorkerData = { directory, bytesPerSecond, maxHeldTables };
     // Without the application's flags and NODE_OPTIONS, which may preload its modules.
     const isolated = { execArgv: [], env: {}, resourceLimits: { maxYoungGenerationSizeMb: 3 } };
     this.#worker = new Worker(WORKER_SOURCE, { name: "scrubber", eval: true, workerData, ...isolated })
@@ -84,8 +76,7 @@ export class ScrubThread {
     const earlier = await readIfPresent(this.#directory, DAMAGE_MARKER);
     if (earlier !== undefined)
       throw damagedError(join(this.#directory, DAMAGE_MARKER), `an earlier run found damage (${earlier.trim()})`);
-    if (!this.#verifiesBlocks) this.#options.logger.log("info", PREBUILT_NOTICE);
-    else if (!existsSync(join(this.#directory, UNVERIFIED_MARKER))) return;
+    if (!existsSync(join(this.#directory, UNVERIFIED_MARKER))) return;
     await this.#request("verifyAll");
     if (this.#refusal !== undefined) throw this.#refusal;
     this.#tables = "verified";

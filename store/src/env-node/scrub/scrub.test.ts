@@ -125,7 +125,7 @@ describe("scrubbing LevelDB's tables", () => {
 
   it("verifies every table in each pass, and finds nothing in sound ones through compactions", async () => {
     await open({ isScrubbed: false });
-    const scrubber = new Scrubber(inFolder("kv"), 0, true);
+    const scrubber = new Scrubber(inFolder("kv"), 0);
     for (const key of "abc") {
       await writeRows(engine, { [key]: Buffer.from("1") });
       await engine.reclaim(key, key);
@@ -143,7 +143,7 @@ describe("scrubbing LevelDB's tables", () => {
 
   it("finds a manifest that is damaged or cut while the database is open", async () => {
     await open({ isScrubbed: false });
-    const scrubbers = [1, 2].map(() => new Scrubber(inFolder("kv"), 0, true));
+    const scrubbers = [1, 2].map(() => new Scrubber(inFolder("kv"), 0));
     for (const scrubber of scrubbers) scrubber.releaseCompacted();
     truncateSync(manifest(), statSync(manifest()).size - 1);
     assert.throws(() => scrubbers[0]?.verifyNext(), /its edits from byte \d+ on are lost/);

@@ -1,10 +1,9 @@
 /**
- * Verifies the files of one database: all tables before it opens, and then its manifest and tables in turn. Without
- * Rhea's build of the binding, a compaction gives damaged rows a valid checksum and deletes its inputs. Every table is
- * therefore kept open, and verified once more after a compaction has read it.
+ * Verifies the files of one database: all tables before it opens, and then its manifest and tables in turn.
  *
- * Keeping a table open also frees its blocks on this thread. LevelDB deletes files while it holds the mutex that every
- * read takes, which costs about 10 ms for a table on a busy machine, and 0.2 ms for one that is still open.
+ * It keeps the tables open, so that their blocks are freed on this thread. LevelDB deletes files while it holds the
+ * mutex that every read takes, which costs about 10 ms for a table on a busy machine, and 0.2 ms for one that is still
+ * open.
  *
  * Everything here blocks, and throws DamageFound or the errors of the file system.
  */
@@ -55,7 +54,6 @@ export class Scrubber {
   readonly #directory: string;
   readonly #manifest: Manifest;
   readonly #maxHeld: number;
-  readonly #verifiesInputs: boolean;
   /** By number. */
   readonly #held = new Map<number, OpenTable>();
   /** Whether `#held` reflects all edits that were read. */
@@ -64,13 +62,12 @@ export class Scrubber {
   #pass: number[] = [];
 
   /** Beyond `maxHeld` tables it keeps the newest open, which are the next to be compacted. */
-  constructor(directory: string, maxHeld: number, verifiesInputs: boolean) {
+  constructor(directory: string, maxHeld: number) {
     const manifest = Manifest.find(directory);
     if (manifest === undefined) throw new Error(`${directory} has no manifest`);
     this.#directory = directory;
     this.#manifest = manifest;
     this.#maxHeld = maxHeld;
-    this.#verifiesInputs = verifiesInputs;
   }
 
   /** Closes the tables that compactions have replaced, and opens the new ones. */
@@ -81,8 +78,7 @@ export class Scrubber {
     const released = [...this.#held].filter(([fileNumber]) => !wanted.has(fileNumber));
     for (const [fileNumber, table] of released) {
       this.#held.delete(fileNumber);
-      if (this.#verifiesInputs) verifyAndClose(table);
-      else closeSync(table.fd);
+      closeSync(table.fd);
     }
     for (const [fileNumber, bytes] of wanted) {
       const table = this.#held.get(fileNumber) ?? openTable(this.#directory, fileNumber, bytes);

@@ -11,7 +11,7 @@ const POLL_MS = 100;
 const MIN_PASS_MS = 1_000;
 const PROGRESS_MS = 5_000;
 
-const { directory, bytesPerSecond, maxHeldTables, verifiesInputs } = workerData as ScrubWorkerData;
+const { directory, bytesPerSecond, maxHeldTables } = workerData as ScrubWorkerData;
 let scrubber: Scrubber | undefined;
 let isDamaged = false;
 /** When the budget allows the next table, and when the next pass may begin. */
@@ -40,7 +40,7 @@ function verifyAll(): void {
 }
 
 function releaseCompacted(): void {
-  (scrubber ??= new Scrubber(directory, maxHeldTables, verifiesInputs)).releaseCompacted();
+  (scrubber ??= new Scrubber(directory, maxHeldTables)).releaseCompacted();
 }
 
 function verifyWithinBudget(): void {

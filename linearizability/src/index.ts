@@ -27,3 +27,4 @@ export {
   VERSION_COMMANDS,
   type TransactionCommand,
 } from "./transactions/workload.js";
+export { KEY_HISTORY_LIMITS, KeyHistoryWorkload } from "./key-history/workload.js";

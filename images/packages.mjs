@@ -20,6 +20,8 @@ const TOP_FOLDERS_LEFT_OUT = new Set([
 const LEFT_OUT = {
   yaml: ["browser/"],
   protobufjs: ["dist/", "cli/", "bin/", "scripts/"],
+  moment: ["dist/", "locale/", "min/", "src/"],
+  "moment-timezone": ["builds/", "data/meta/"],
   ajv: ["lib/"],
   "@opentelemetry/api": ["build/esm/", "build/esnext/"],
 };

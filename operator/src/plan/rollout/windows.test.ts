@@ -36,6 +36,15 @@ describe("a maintenance window", () => {
     await fc.assert(property, { numRuns: 30 });
   });
 
+  it("follows the zones that stopped changing their clocks in 2026, whatever rules Node has", () => {
+    const openings = { "America/Vancouver": "09:00", "America/Edmonton": "08:00", "Africa/Casablanca": "02:00" };
+    for (const [timeZone, utc] of Object.entries(openings))
+      assert.equal(
+        nextOpening([{ ...berlin("02:00", 1, "Sat"), timeZone }], Date.parse("2027-01-13T00:00Z")),
+        Date.parse(`2027-01-16T${utc}Z`),
+      );
+  });
+
   it("is the earliest of several", () => {
     const windows = [berlin("02:00", 1, "Sun"), { start: "23:00", durationMs: 1, timeZone: "UTC" }];
     assert.equal(nextOpening(windows, Date.parse("2027-01-08T12:00Z")), Date.parse("2027-01-08T23:00Z"));

@@ -1,34 +1,19 @@
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, lstatSync, readFileSync, readdirSync, readlinkSync, realpathSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, globSync, lstatSync, readFileSync, readdirSync, readlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { folderPerSuite } from "@rhea/testkit";
 import { ROOT } from "../scripts/setup.mjs";
 import { APP, appLayers } from "./app-layers.mjs";
-import { ARCHITECTURES } from "./archive.mjs";
 import { CONFIG } from "./config.mjs";
-import { NODE, USER, VOLUMES, nodeLayer } from "./node-layer.mjs";
+import { USER, VOLUMES } from "./node-layer.mjs";
 import { PINNED_VERSION } from "./pinned-node.mjs";
+import { Buildah, canBuild, file, run } from "./testing/buildah.mjs";
 import { unpack } from "./unpack.mjs";
-
-/** @typedef {import("./tar.mjs").Entry} Entry */
 
 const ELF_MACHINE_AT = 18;
 const ELF_MACHINES = new Map(Object.entries({ x64: 62, arm64: 183 }));
 const DOCKERFILE = readFileSync(join(ROOT, "Dockerfile"), "utf8");
-/** Raising them to buildah's defaults needs CAP_SYS_RESOURCE. */
-const LIMITS = ["--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];
-/** What the build stage needs of Debian. */
-const TOOLS = [
-  ...["/bin", "/lib", "/lib64", "/etc/alternatives", "/usr/bin", "/usr/include", "/usr/lib", "/usr/libexec"],
-  ...["/usr/aarch64-linux-gnu", "/usr/x86_64-linux-gnu"],
-].filter((path) => existsSync(path));
 const OTHER = process.arch === "x64" ? "arm64" : "x64";
-
-const file = (/** @type {string | Uint8Array} */ data, mode = 0o644) =>
-  /** @type {Entry} */ ({ type: "file", mode, data: Buffer.from(data) });
-const run = (/** @type {string} */ program, /** @type {string[]} */ ...args) =>
-  execFileSync(program, args, { cwd: ROOT, encoding: "utf8", stdio: "pipe", maxBuffer: 2 ** 26 }).trim();
 
 describe("the Dockerfile", () => {
   it("has the Node version, user and environment of `npm run image`", () => {
@@ -39,53 +24,11 @@ describe("the Dockerfile", () => {
   });
 });
 
-describe("the Dockerfile in buildah, on base images made here (needs buildah and root) @long", function () {
+describe("the Dockerfile on distroless's packages (needs buildah, root and .ci/install distroless)", function () {
   this.timeout(900_000);
   const folder = folderPerSuite();
-  const buildah = (/** @type {string[]} */ ...args) =>
-    run("env", `HOME=${folder()}`, "buildah", `--root=${folder("storage")}`, `--runroot=${folder("run")}`, ...args);
-  let isStarted = false;
-
-  /**
-   * Adds an image to the manifest list `name`.
-   *
-   * @param {string} name
-   * @param {string} architecture
-   * @param {(root: string) => void} fill
-   */
-  function addBase(name, architecture, fill) {
-    const container = buildah("from", "scratch");
-    fill(buildah("mount", container));
-    const arch = `--arch=${ARCHITECTURES.get(architecture) ?? ""}`;
-    buildah(
-      "config",
-      arch,
-      "--env=PATH=/usr/local/bin:/usr/bin",
-      "--env=npm_config_prefer_offline=true",
-      "--env=npm_config_cache=/root/.npm",
-      container,
-    );
-    buildah("commit", "--rm", `--manifest=localhost/${name}`, container, `${name}-${architecture}`);
-  }
-
-  /** The other architecture's images have no programs, so a build that needed emulation would fail. */
-  async function makeBases() {
-    const system = new Map(
-      [...nodeLayer(process.execPath, (await appLayers(ROOT)).native)].filter(([path]) => !VOLUMES.has(path)),
-    );
-    const npm = dirname(dirname(realpathSync(run("sh", "-c", "command -v npm"))));
-    addBase("node", process.arch, (root) => {
-      unpack(system, root);
-      cpSync(npm, join(root, "usr/local/lib/npm"), { recursive: true });
-      const launcher = file(`#!/${NODE}\nrequire("../lib/npm/bin/npm-cli.js");`, 0o755);
-      unpack(new Map(Object.entries({ "usr/local/bin/npm": launcher, "usr/local/LICENSE": file("") })), root);
-    });
-    addBase("base", process.arch, (root) => unpack(new Map([...system].filter(([path]) => path !== NODE)), root));
-    addBase("node", OTHER, (root) =>
-      unpack(new Map(Object.entries({ [NODE]: file(OTHER), "usr/local/LICENSE": file("") })), root),
-    );
-    addBase("base", OTHER, (root) => unpack(new Map([["etc/base", file(OTHER)]]), root));
-  }
+  /** @type {Buildah} */
+  let buildah;
 
   /** As Git checks out on Windows, with what an installation and a build there leave behind. */
   function makeCheckout() {
@@ -103,26 +46,6 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
     const installed = file(readFileSync(join(ROOT, "node_modules/.package-lock.json")));
     const leftovers = { "node_modules/.package-lock.json": installed, "store/dist/bin/rhea-store.js": file("stale") };
     unpack(new Map(Object.entries(leftovers)), folder("checkout"));
-  }
-
-  /** Builds with this machine's npm cache, shell and compilers. Returns a container and its root directory. */
-  function build(/** @type {string} */ architecture) {
-    const platform = `--platform=linux/${ARCHITECTURES.get(architecture) ?? ""}`;
-    const values = {
-      NODE_IMAGE: "localhost/node",
-      BASE_IMAGE: "localhost/base",
-      NPM_CONFIG_REGISTRY: run("npm", "config", "get", "registry"),
-    };
-    buildah(
-      ...["build", platform, `--tag=rhea-${architecture}`, "--isolation=chroot", "--pull-never"],
-      ...LIMITS,
-      `--volume=${run("npm", "config", "get", "cache")}:/root/.npm`,
-      ...TOOLS.map((path) => `--volume=${realpathSync(path)}:${path}:ro`),
-      ...Object.entries(values).map(([name, value]) => `--build-arg=${name}=${value}`),
-      folder("checkout"),
-    );
-    const container = buildah("from", "--pull-never", ...LIMITS, platform, `localhost/rhea-${architecture}`);
-    return { container, root: buildah("mount", container) };
   }
 
   /**
@@ -153,32 +76,40 @@ describe("the Dockerfile in buildah, on base images made here (needs buildah and
     for (const path of VOLUMES.keys()) assert.equal(lstatSync(join(root, path)).uid, USER);
   }
 
-  before(async function () {
-    if (process.getuid?.() !== 0 || spawnSync("buildah", ["--version"]).status !== 0) this.skip();
-    isStarted = true;
-    const policy = file(JSON.stringify({ default: [{ type: "insecureAcceptAnything" }] }));
-    unpack(new Map([[".config/containers/policy.json", policy]]), folder());
-    await makeBases();
-    makeCheckout();
+  before(function () {
+    if (!canBuild()) this.skip();
+    buildah = new Buildah(folder("buildah"));
   });
-  afterEach(() => {
-    if (isStarted) buildah("rm", "--all");
-  });
+  afterEach(() => void buildah.run("rm", "--all"));
 
-  it("builds the files of `npm run image` from a Windows checkout, and the programs run", async () => {
-    const { container, root } = build(process.arch);
-    await assertContents(root, process.arch);
+  it("builds an image whose programs run, and fails without a library that Node needs @slow", async () => {
+    run(process.execPath, "images/write-layers.mjs", folder("first/out"));
+    const container = buildah.buildImage(join(ROOT, "Dockerfile"), folder("first"));
     const inImage = (/** @type {string[]} */ ...command) =>
-      buildah("run", "--isolation=chroot", container, "--", ...command);
+      buildah.run("run", "--isolation=chroot", container, "--", ...command);
+    assert.deepEqual(globSync("tmp/*/*", { cwd: buildah.run("mount", container) }), [], "a compile cache");
     for (const { name } of (await appLayers(ROOT)).launchers) assert.match(inImage(name, "--help"), /^ +--[a-z]+/m);
     const write = `const { ClassicLevel } = require("/${APP}/node_modules/classic-level");
       new ClassicLevel("/var/lib/rhea/db").put("a", "1").then(() => console.log(process.getuid()));`;
     assert.equal(inImage("node", "--eval", write), String(USER));
+
+    writeFileSync(folder("Dockerfile"), DOCKERFILE.replace(/^COPY .*libatomic.*$/m, ""));
+    assert.throws(() => buildah.buildImage(folder("Dockerfile"), folder("first")), /libatomic\.so\.1: cannot open/);
   });
 
-  it("builds for the other architecture without emulation", async () => {
-    const { root } = build(OTHER);
-    await assertContents(root, OTHER);
-    for (const path of [NODE, "etc/base"]) assert.equal(readFileSync(join(root, path), "utf8"), OTHER);
+  it("builds the files of `npm run image` from a Windows checkout @long", async () => {
+    makeCheckout();
+    const firstStage = buildah.buildFirstStage(folder("checkout"), process.arch);
+    const container = buildah.buildImage(folder("checkout/Dockerfile"), firstStage);
+    await assertContents(buildah.run("mount", container), process.arch);
+  });
+
+  it("compiles for the other architecture without emulation @long", () => {
+    makeCheckout();
+    const layer = join(buildah.buildFirstStage(folder("checkout"), OTHER), "out/dependencies");
+    const machines = globSync("**/*.node", { cwd: layer }).map((path) =>
+      readFileSync(join(layer, path)).readUInt16LE(ELF_MACHINE_AT),
+    );
+    assert.deepEqual(machines, [ELF_MACHINES.get(OTHER)]);
   });
 });

@@ -11,6 +11,9 @@ import (
 var (
 	// ErrOutcomeUnknown means that a write may have been applied, or may still be.
 	ErrOutcomeUnknown = errors.New("rhea: the outcome of the write is unknown")
+	// ErrPartialWrite means that a prefix was deleted in some regions and refused in others, which the error names.
+	// The error also matches the refusal, such as ErrPolicyViolation, and ErrOutcomeUnknown.
+	ErrPartialWrite = errors.New("rhea: a part of the write was applied")
 	// ErrUnavailable means that no gateway gave an answer in time.
 	ErrUnavailable = errors.New("rhea: unavailable")
 	// ErrNotFound means that the key does not exist, or that nobody holds the lock.
@@ -48,6 +51,13 @@ var sentinels = map[string]error{
 	"HISTORY_UNAVAILABLE": ErrHistoryUnavailable,
 }
 
+// The outcomes that a gateway's problem can give. Any other speaks only for the attempt that got it.
+const (
+	outcomeFinal   = "final"   // no attempt has changed anything
+	outcomeInvalid = "invalid" // neither this attempt has, nor a proxy's copy of it
+	outcomePartial = "partial"
+)
+
 // Error is a failed request.
 type Error struct {
 	// Code is one of the HTTP API's stable codes, such as PERMISSION_DENIED. If no gateway answered, it is
@@ -62,6 +72,7 @@ type Error struct {
 	FailedCheck int `json:"failedCheck"`
 
 	temporary  bool
+	outcome    string
 	retryAfter time.Duration
 	cause      error
 	// loginRefused means that new credentials may help.
@@ -72,6 +83,9 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
+	if e.outcome == outcomePartial {
+		return fmt.Sprintf("%v: %s: %s", ErrPartialWrite, e.Code, e.Detail)
+	}
 	if e.MaybeApplied {
 		return fmt.Sprintf("%v: %s: %s", ErrOutcomeUnknown, e.Code, e.Detail)
 	}
@@ -82,6 +96,9 @@ func (e *Error) Error() string {
 func (e *Error) Is(target error) bool {
 	if target == ErrOutcomeUnknown {
 		return e.MaybeApplied
+	}
+	if target == ErrPartialWrite {
+		return e.outcome == outcomePartial
 	}
 	return target == sentinels[e.Code] || target == ErrUnavailable && e.temporary
 }

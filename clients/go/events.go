@@ -101,8 +101,7 @@ func followReporting[Data any](ctx context.Context, c *Client, r *request, o out
 			return nil
 		}
 		failure.MaybeApplied = false
-		// An open stream ends with a 401 when its token expires.
-		resumable := failure.Status == 507 || failure.Status == 401 && events > 0 || started && c.login.mayRecover(failure)
+		resumable := started && c.login.mayRecover(failure)
 		if !failure.temporary && !resumable {
 			return failure
 		}

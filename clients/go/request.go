@@ -23,13 +23,8 @@ import (
 	"time"
 )
 
-var temporaryStatuses = []int{408, 429, 500, 502, 503, 504}
-
-// recordedCodes are results that a store keeps for a write, so that every copy of it gets the same.
-var recordedCodes = []string{"NOT_FOUND", "CONDITION_FAILED", "LOCK_HELD", "LOCK_LOST", "SEQUENCE_EXHAUSTED"}
-
-// malformedCodes refuse a request for its form or content, and so every copy of it.
-var malformedCodes = []string{"INVALID_ARGUMENT", "KEY_TOO_LARGE", "VALUE_TOO_LARGE", "BATCH_TOO_LARGE", "POLICY_VIOLATION"}
+// proxyOutages are the statuses of a proxy that are worth a retry. A gateway says so itself.
+var proxyOutages = []int{408, 429, 500, 502, 503, 504}
 
 // noTurn stands for no gateway, in the outcome of a call that was not sent.
 const noTurn = math.MaxUint64
@@ -120,7 +115,7 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 		}
 		result := c.attempt(ctx, r, limit)
 		failure := result.failure
-		if failure == nil || slices.Contains(recordedCodes, failure.Code) {
+		if failure == nil || failure.outcome == outcomeFinal {
 			c.login.accept()
 		}
 		if failure == nil {
@@ -131,22 +126,19 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 			r.unknown = false // every copy without the name is refused
 			continue
 		}
-		if failure.Code == "SESSION_EXPIRED" && r.once {
-			if failure.issueAtMs > 0 && c.sessions.correctClock(&r.identity, r.sent, failure.issueAtMs, failure.rememberedMs) {
-				last = failure
-				sleep(ctx, backoff(attempt)/4)
-				continue
-			}
-			failure.temporary = false
+		if failure.issueAtMs > 0 && r.once && c.sessions.correctClock(&r.identity, r.sent, failure.issueAtMs, failure.rememberedMs) {
+			last = failure
+			sleep(ctx, backoff(attempt)/4)
+			continue
 		}
 		// A gateway speaks only for its own attempt, and a proxy may have sent the request to another before.
-		mayDiffer := failure.Status != 0 && !slices.Contains(malformedCodes, failure.Code)
+		mayDiffer := failure.Status != 0 && failure.outcome != outcomeInvalid
 		r.unknown = r.once && (r.unknown || failure.MaybeApplied || mayDiffer)
 		if !failure.temporary {
 			if failure.Status == 0 || failure.Code == "UNEXPECTED_RESPONSE" || failure.Code == "UNKNOWN_PATH" {
 				c.failOver(result.turn, failure)
 			}
-			failure.MaybeApplied = r.unknown && !slices.Contains(recordedCodes, failure.Code)
+			failure.MaybeApplied = r.unknown && failure.outcome != outcomeFinal
 			return nil, failure
 		}
 		if ctx.Err() != context.Canceled {
@@ -270,12 +262,16 @@ func parseProblem(body []byte, retryAfter string) *Error {
 		*Error
 		IssueAt, RememberedMs int64
 		LoginRefused          bool
-		User                  string
+		User, Outcome         string
+		Retryable             *bool
 	}{Error: problem}
 	if json.Unmarshal(body, &wire) != nil || problem.Code == "" || problem.Status == 0 {
 		return nil
 	}
-	problem.temporary = slices.Contains(temporaryStatuses, problem.Status)
+	problem.outcome, problem.temporary = wire.Outcome, slices.Contains(proxyOutages, problem.Status)
+	if wire.Retryable != nil { // a proxy may write problems too
+		problem.temporary = *wire.Retryable
+	}
 	problem.issueAtMs, problem.rememberedMs = wire.IssueAt, wire.RememberedMs
 	problem.loginRefused, problem.user = wire.LoginRefused, wire.User
 	if seconds, err := strconv.Atoi(retryAfter); err == nil && problem.Status == 429 {
@@ -288,7 +284,7 @@ func parseProblem(body []byte, retryAfter string) *Error {
 func unexpected(incoming *http.Response, body []byte) *Error {
 	failure := newError("UNEXPECTED_RESPONSE", fmt.Sprintf("%s answered %s: %.200q", incoming.Request.URL.Host, incoming.Status, body))
 	failure.Status, failure.MaybeApplied = incoming.StatusCode, incoming.StatusCode >= 500
-	failure.temporary = slices.Contains(temporaryStatuses, failure.Status)
+	failure.temporary = slices.Contains(proxyOutages, failure.Status)
 	return failure
 }
 

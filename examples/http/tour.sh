@@ -13,7 +13,7 @@ done
 while true; do # resumes after the last complete event
   while IFS= read -r line; do
     case $line in
-    *'"status":4'[01]*) echo "$line" >&2; exit 1 ;; # a refusal, which a retry would not change
+    *'"retryable":false'*) echo "$line" >&2; exit 1 ;; # a refusal, which a retry would not change
     'data: '*) data=${line#data: } ;;
     'id: '*) id=${line#id: }; echo "$data" ;;
     esac

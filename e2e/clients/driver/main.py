@@ -74,10 +74,11 @@ def emit(c, **message):
 
 def fail(c, error):
     code = getattr(error, "code", None)
-    kind = KINDS.get(type(error), "closed" if code == "CLOSED" else "other")
+    kinds = (kind for base, kind in KINDS.items() if isinstance(error, base))
+    kind = next(kinds, "closed" if code == "CLOSED" else "other")
     failed_check = getattr(error, "failed_check", None)
     details = {"failedCheck": failed_check, "isUnknown": isinstance(error, rheakv.OutcomeUnknownError)}
-    emit(c, error={"kind": kind, "code": code, "message": repr(error), **details})
+    emit(c, error={"kind": kind, "code": code, "message": f"{type(error).__name__}: {error}", **details})
 
 
 def succeed(c, result):

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { policyCallsOf } from "@rhea/proto";
+import { setBoundary } from "../../harness/boundaries.js";
 import { WAIT_MS, type Entry } from "../driver.js";
 import { LONG_MS, type Scenarios, type Scene } from "../scenario.js";
 
@@ -76,5 +77,14 @@ export const HISTORY_SCENARIOS: Scenarios = {
     assert.equal(await kv.get(bad.key), undefined);
     proxy.plan(["drop response"]);
     await assert.rejects(client.call("put", bad), { code: "POLICY_VIOLATION", isUnknown: true });
+  },
+
+  async "says that a part of a prefix was deleted if a region refuses the rest"({ client, kv, prefix }) {
+    await policyCallsOf(kv).set({ prefix, name: "declared", protectedKeys: ["z"] });
+    await setBoundary(kv.admin, `${prefix}m`, true);
+    await kv.put(`${prefix}a`, "");
+    const message = /a part of the write was applied: POLICY_VIOLATION.*only a part was deleted/;
+    await assert.rejects(client.call("deletePrefix", { prefix }), { kind: "policy", isUnknown: true, message });
+    assert.equal(await kv.get(`${prefix}a`), undefined);
   },
 };

@@ -1,20 +1,21 @@
 import assert from "node:assert/strict";
-import { BATCH_TYPE } from "@rhea/gateway";
+import { BATCH_TYPE, Problem } from "@rhea/gateway";
 import { freeAddresses } from "../../harness/hand-cluster.js";
 import type { Fault } from "../faulty-proxy.js";
 import { LONG_MS, eventually, type Scenarios } from "../scenario.js";
 
-/** A gateway's error. */
-export const problem = (status: number, code: string, maybeApplied = false): Fault => ({
-  status,
-  body: JSON.stringify({ status, code, detail: "planted", maybeApplied }),
-});
+/** A gateway's error. `fields` replace those that a gateway would give it. */
+export function problem(code: Problem["code"], fields: object = {}): { status: number; body: string } {
+  const json = { ...new Problem(code, "planted").toJSON(), ...fields };
+  return { status: json.status, body: JSON.stringify(json) };
+}
 
+const UNKNOWN = { status: 504, outcome: "unknown", maybeApplied: true };
 const BAD_GATEWAY = { status: 502, body: "<h1>Bad Gateway</h1>" };
 
 export const RETRY_SCENARIOS: Scenarios = {
   async "gets the first result of a write whose response was lost"({ client, proxy, kv, key }) {
-    const lose = () => proxy.plan(["drop response", problem(503, "UNAVAILABLE"), BAD_GATEWAY, "drop response"]);
+    const lose = () => proxy.plan(["drop response", problem("UNAVAILABLE"), BAD_GATEWAY, "drop response"]);
     lose();
     const version = await client.call("put", { key, value: "1", absent: true });
     assert.equal(version, (await kv.getEntry(key))?.version);
@@ -52,8 +53,7 @@ export const RETRY_SCENARIOS: Scenarios = {
   async "takes the time that a region asks for, and repeats a write only if none was forgotten since"(scene) {
     const { client, proxy, kv, key } = scene;
     const expired = (rememberedMs: number): Fault => {
-      const fields = { status: 504, code: "SESSION_EXPIRED", detail: "planted", maybeApplied: true };
-      const body = JSON.stringify({ ...fields, issueAt: Date.now() + 3_600_000, rememberedMs });
+      const { body } = problem("SESSION_EXPIRED", { ...UNKNOWN, issueAt: Date.now() + 3_600_000, rememberedMs });
       return { status: 200, headers: { "content-type": BATCH_TYPE }, body: `0 504 ${body.length}\n${body}` };
     };
     proxy.plan([expired(0)]);
@@ -68,12 +68,12 @@ export const RETRY_SCENARIOS: Scenarios = {
 
   async "says that the outcome is unknown if any attempt may have been applied"({ client, proxy, key }) {
     // A gateway that denies the write may have got it from a proxy that had sent it to another.
-    const denials = [problem(503, "UNAVAILABLE"), problem(429, "SERVER_BUSY")];
-    for (const first of ["drop response", BAD_GATEWAY, problem(504, "DEADLINE_EXCEEDED", true), ...denials] as const) {
-      proxy.plan([first], problem(403, "PERMISSION_DENIED"));
+    const denials = [problem("UNAVAILABLE"), problem("SERVER_BUSY")];
+    for (const first of ["drop response", BAD_GATEWAY, problem("DEADLINE_EXCEEDED", UNKNOWN), ...denials] as const) {
+      proxy.plan([first], problem("PERMISSION_DENIED"));
       await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "PERMISSION_DENIED" });
     }
-    proxy.plan(["drop response"], problem(400, "INVALID_ARGUMENT"));
+    proxy.plan(["drop response"], problem("INVALID_ARGUMENT"));
     await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code: "INVALID_ARGUMENT" });
     proxy.plan([], "hang");
     await assert.rejects(client.call("put", { key, value: "", timeoutMs: 5_000 }), { kind: "unknown" });
@@ -81,15 +81,29 @@ export const RETRY_SCENARIOS: Scenarios = {
   },
 
   async "does not take the refusal of a write's first attempt for its result"({ client, proxy, key }) {
-    const refusals = { UNAUTHENTICATED: 401, PERMISSION_DENIED: 403, BODY_TOO_LARGE: 413, DISK_FULL: 507 };
-    for (const [code, status] of Object.entries(refusals)) {
-      proxy.plan([], problem(status, code));
+    for (const code of ["UNAUTHENTICATED", "PERMISSION_DENIED", "BODY_TOO_LARGE", "DISK_FULL"] as const) {
+      proxy.plan([], problem(code));
       await assert.rejects(client.call("put", { key, value: "" }), { kind: "unknown", code });
     }
     proxy.plan([], { status: 403, body: "<h1>Forbidden</h1>" });
     await assert.rejects(client.call("delete", { key }), { kind: "unknown", code: "UNEXPECTED_RESPONSE" });
-    proxy.plan([], problem(507, "QUOTA_EXCEEDED"));
+    proxy.plan([], problem("QUOTA_EXCEEDED"));
     await assert.rejects(client.call("put", { key, value: "" }), { kind: "quota", isUnknown: true });
+  },
+
+  async "follows a gateway's verdicts, whatever the code and status"({ client, proxy, kv, key }) {
+    const code = "OF_A_LATER_RELEASE";
+    const put = () => client.call("put", { key, value: "1" });
+    for (const [outcome, isUnknown] of Object.entries({ final: false, invalid: false, refused: true, later: true })) {
+      proxy.plan([problem("UNAVAILABLE", { code, retryable: false, outcome })]);
+      await assert.rejects(put(), { code, isUnknown }, outcome);
+    }
+    proxy.plan(["drop response"], problem("UNAVAILABLE", { code, retryable: false, outcome: "final" }));
+    await assert.rejects(put(), { code, isUnknown: false });
+    await kv.delete(key);
+    proxy.plan([problem("INVALID_ARGUMENT", { code, retryable: true, outcome: "refused" })]);
+    await put();
+    assert.equal(String(await kv.get(key)), "1");
   },
 
   async "knows that a write was not applied if none was sent, or it is malformed"({ client, connect, key }) {

@@ -10,8 +10,8 @@ export async function changesOf({ events }: Task<WatchEvent>, count: number): Pr
   return changes();
 }
 
-const streamOf = (status: number, code: string) => ({
-  events: `event: problem\ndata: ${JSON.stringify({ status, code, detail: "planted", maybeApplied: false })}\n\n`,
+const streamOf = (...planted: Parameters<typeof problem>) => ({
+  events: `event: problem\ndata: ${problem(...planted).body}\n\n`,
 });
 
 export const WATCH_SCENARIOS: Scenarios = {
@@ -35,7 +35,7 @@ export const WATCH_SCENARIOS: Scenarios = {
   },
 
   async "gets each change of a key once, through broken streams and outages"({ client, proxy, kv, key }) {
-    const faults = [undefined, problem(503, "UNAVAILABLE"), streamOf(503, "SHUTTING_DOWN"), "drop response"] as const;
+    const faults = [undefined, problem("UNAVAILABLE"), streamOf("SHUTTING_DOWN"), "drop response"] as const;
     proxy.plan([...faults], "cut stream");
     const watch = client.start<WatchEvent>("watch", { key });
     await watch.event(0);
@@ -64,11 +64,11 @@ export const WATCH_SCENARIOS: Scenarios = {
 
   async "ends a watch that is refused when it reconnects"({ client, proxy, key }) {
     for (const [refusal, code] of [
-      [problem(403, "PERMISSION_DENIED"), "PERMISSION_DENIED"],
-      [problem(401, "UNAUTHENTICATED"), "UNAUTHENTICATED"],
-      [streamOf(410, "COMPACTED"), "COMPACTED"],
+      [problem("PERMISSION_DENIED"), "PERMISSION_DENIED"],
+      [problem("UNAUTHENTICATED", { loginRefused: undefined }), "UNAUTHENTICATED"],
+      [streamOf("COMPACTED"), "COMPACTED"],
     ] as const) {
-      const expiry = streamOf(401, "UNAUTHENTICATED").events;
+      const expiry = streamOf("UNAUTHENTICATED", { retryable: true }).events;
       proxy.plan([undefined, { events: `event: progress\ndata: {}\nid: p\n\n${expiry}` }], refusal);
       assert.equal((await client.start("watch", { key }).ended)?.code, code);
     }

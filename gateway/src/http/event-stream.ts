@@ -15,14 +15,13 @@ const HEADERS = {
   connection: "close",
 };
 
-const TEMPORARY_STATUSES = [429, 503, 507];
 const RETRY_MS = 1_000;
 
 /** An EventSource reconnects when a stream ends, but closes for good on any status other than 200 (HTML, 9.2). */
-export function shouldReconnect({ routeOptions, headers }: FastifyRequest, { status }: Problem): boolean {
+export function shouldReconnect({ routeOptions, headers }: FastifyRequest, { isRetryable }: Problem): boolean {
   const { route } = routeOptions.config;
   const acceptsEvents = headers.accept?.toLowerCase().includes(EVENT_STREAM) === true;
-  return route !== undefined && isStream(route) && acceptsEvents && TEMPORARY_STATUSES.includes(status);
+  return route !== undefined && isStream(route) && acceptsEvents && isRetryable;
 }
 
 /**
@@ -86,8 +85,10 @@ export class EventStream {
   end(problem: Problem): void {
     if (this.#response.writableEnded) return;
     this.#exchange.reply.request.problem = problem;
+    // The token of an open stream has expired, and the caller probably has a newer one.
+    const retryable = problem.isRetryable || problem.code === "UNAUTHENTICATED";
     this.#response
       .setTimeout(this.#exchange.config.clientTimeoutMs)
-      .end(eventHead("problem") + jsonLine(problem) + eventTail());
+      .end(eventHead("problem") + jsonLine({ ...problem.toJSON(), retryable }) + eventTail());
   }
 }

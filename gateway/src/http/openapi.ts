@@ -23,7 +23,8 @@ export const COMMON_RESPONSES: Readonly<Record<number, RouteResponse>> = {
   413: { description: "A value, body or transaction is too large." },
   415: { description: "The body is compressed." },
   422: {
-    description: "A RheaData refuses the write, or its Idempotency-Key belongs to another request or is too old.",
+    description:
+      "A RheaData or the cluster refuses the request, or its Idempotency-Key belongs to another request or is too old.",
   },
   429: { description: "The user, gateway or store is overloaded. Nothing was changed.", headers: RETRY_AFTER },
   431: { description: "The URL and headers are too large." },

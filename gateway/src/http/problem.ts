@@ -1,7 +1,9 @@
 /** Errors as the HTTP API reports them (RFC 9457). */
 import { STATUS_CODES } from "node:http";
+import { PartialWriteError } from "@rhea/client";
 import { RheaError, type ErrorCode } from "@rhea/common";
 import { Type, type Static } from "@sinclair/typebox";
+import { OUTCOMES, isTemporary, outcomeOf, type Outcome } from "./verdicts.js";
 
 /** The status of each code that has its own. The first group exists only in the HTTP API. */
 export const STATUSES = {
@@ -38,6 +40,13 @@ export const STATUSES = {
 
 type ProblemCode = keyof typeof STATUSES | ErrorCode;
 
+function statusOf(code: ProblemCode, outcome: Outcome): number {
+  // Proxies and HTTP libraries retry a 429 or 503, so an unknown outcome must never have one.
+  if (outcome === "unknown" && code !== "INTERNAL" && code !== "IDEMPOTENCY_KEY_EXPIRED") return 504;
+  const statuses: Partial<Record<ProblemCode, number>> = STATUSES;
+  return statuses[code] ?? (isTemporary(code) ? 503 : 422);
+}
+
 export const PROBLEM_TYPE = "application/problem+json";
 
 export const PROBLEM = Type.Object(
@@ -46,7 +55,18 @@ export const PROBLEM = Type.Object(
     status: Type.Integer({ format: "int32", description: "The HTTP status." }),
     code: Type.String({ description: "A stable name for the cause." }),
     detail: Type.String({ description: "The cause, for people." }),
-    maybeApplied: Type.Boolean({ description: "False: the request changed nothing. True: its outcome is unknown." }),
+    retryable: Type.Boolean({
+      description: "True: repeat the request, a write with the same Idempotency-Key. False: report the error.",
+    }),
+    outcome: Type.String({
+      enum: Object.keys(OUTCOMES),
+      description: Object.entries(OUTCOMES)
+        .map(([name, meaning]) => `\`${name}\`: ${meaning}`)
+        .join(" "),
+    }),
+    maybeApplied: Type.Boolean({
+      description: "False: this attempt changed nothing. True: the outcome is `partial` or `unknown`.",
+    }),
     failedCheck: Type.Optional(
       Type.Integer({ format: "int32", description: "For a transaction: the index of a check that failed." }),
     ),
@@ -60,6 +80,8 @@ export const PROBLEM = Type.Object(
 interface ProblemOptions {
   /** Whether a write may have taken effect all the same; default false. */
   readonly maybeApplied?: boolean;
+  /** Replaces the verdicts that follow from the code and `maybeApplied`. */
+  readonly verdict?: Partial<Pick<Problem, "isRetryable" | "outcome">>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly failedCheck?: number | undefined;
   /** Default: true for UNAUTHENTICATED. */
@@ -74,6 +96,8 @@ interface ProblemOptions {
 export class Problem extends Error {
   readonly code: ProblemCode;
   readonly status: number;
+  readonly isRetryable: boolean;
+  readonly outcome: Outcome;
   readonly maybeApplied: boolean;
   readonly headers: Readonly<Record<string, string>>;
   readonly failedCheck: number | undefined;
@@ -83,12 +107,14 @@ export class Problem extends Error {
 
   constructor(code: ProblemCode, detail: string, options: ProblemOptions = {}) {
     super(detail);
-    const statuses: Partial<Record<ProblemCode, number>> = STATUSES;
     this.code = code;
-    const isExpired = code === "IDEMPOTENCY_KEY_EXPIRED";
-    this.maybeApplied = isExpired || (options.maybeApplied ?? false);
-    // Proxies and HTTP libraries retry a 429 or 503, so an unknown outcome must never have one.
-    this.status = this.maybeApplied && code !== "INTERNAL" && !isExpired ? 504 : (statuses[code] ?? 503);
+    this.outcome = options.verdict?.outcome ?? outcomeOf(code, options.maybeApplied ?? false);
+    this.maybeApplied = this.outcome === "unknown" || this.outcome === "partial";
+    // A repeat settles an unknown outcome, unless the write's result is no longer kept.
+    const isSettledByRepeat =
+      this.outcome === "unknown" && !["IDEMPOTENCY_KEY_EXPIRED", "SESSION_EXPIRED"].includes(code);
+    this.isRetryable = options.verdict?.isRetryable ?? (isSettledByRepeat || isTemporary(code));
+    this.status = statusOf(code, this.outcome);
     this.headers = { ...([429, 503].includes(this.status) && { "retry-after": "1" }), ...options.headers };
     this.failedCheck = options.failedCheck;
     this.isLoginRefused = options.isLoginRefused ?? code === "UNAUTHENTICATED";
@@ -97,19 +123,24 @@ export class Problem extends Error {
   }
 
   toJSON(): Static<typeof PROBLEM> {
-    const { status, code, message: detail, maybeApplied, failedCheck } = this;
+    const { status, code, message: detail, isRetryable: retryable, outcome, maybeApplied, failedCheck } = this;
     const title = STATUS_CODES[status] ?? "";
     const more = {
       ...(failedCheck !== undefined && { failedCheck }),
       ...(this.isLoginRefused && { loginRefused: true }),
     };
-    return { title, status, code, detail, maybeApplied, ...more };
+    return { title, status, code, detail, retryable, outcome, maybeApplied, ...more };
   }
 
   /** `isWrite`: whether an error that nobody foresaw may have come after a change. */
   static from(thrown: unknown, isWrite = false): Problem {
     if (thrown instanceof Problem) return thrown;
     const { code, message, details } = RheaError.from(thrown);
+    // Every repeat would find the applied parts recorded and the others refused, so it would end the same way.
+    if (thrown instanceof PartialWriteError && details.maybeApplied === true && !isTemporary(code))
+      return new Problem(code, message, { verdict: { outcome: "partial" } });
+    // A watch must outlast a full disk. A writer is told at once, because somebody has to make room.
+    if (code === "DISK_FULL" && !isWrite) return new Problem(code, message, { verdict: { isRetryable: true } });
     const maybeApplied = isWrite && (details.maybeApplied ?? (code === "INTERNAL" || code === "SESSION_EXPIRED"));
     const isLoginRefused = code === "PERMISSION_DENIED" && details.isCertificateRefused === true;
     return new Problem(code, message, { maybeApplied, isLoginRefused });

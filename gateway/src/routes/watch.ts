@@ -67,7 +67,7 @@ export const WATCH = defineRoute({
   responses: {
     200: {
       description:
-        "The watch has begun, unless the first event is a problem: with `Accept: text/event-stream`, a 429, 503 or 507 comes that way.",
+        "The watch has begun, unless the first event is a problem: with `Accept: text/event-stream`, a retryable problem comes that way.",
       body: EVENT,
     },
     410: { description: "The changes after this position are gone. List the keys again." },

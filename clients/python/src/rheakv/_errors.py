@@ -10,6 +10,8 @@ class RheaError(Exception):
 
     _is_login_refused = False
     """New credentials may help."""
+    _is_lasting = False
+    """Another copy of the request would be refused too."""
 
     def __init__(self, code: str, detail: str) -> None:
         super().__init__(code, detail)
@@ -64,9 +66,28 @@ class QuotaExceededError(OutcomeUnknownError):
     """
 
 
+class PartialWriteError(OutcomeUnknownError):
+    """A prefix was deleted in some regions and refused in others, which the error names.
+
+    If a RheaData has refused it, it is also a PolicyViolationError.
+    """
+
+    def __str__(self) -> str:
+        return f"a part of the write was applied: {self.code}: {self.detail}"
+
+
+class PartialPolicyViolationError(PartialWriteError, PolicyViolationError):
+    pass
+
+
+def with_partial_outcome(error: RheaError) -> PartialWriteError:
+    kind = PartialPolicyViolationError if isinstance(error, PolicyViolationError) else PartialWriteError
+    return kind(error.code, error.detail)
+
+
 def with_unknown_outcome(error: RheaError) -> OutcomeUnknownError:
     unknown = error if isinstance(error, OutcomeUnknownError) else OutcomeUnknownError(error.code, error.detail)
-    unknown._is_login_refused = error._is_login_refused
+    unknown._is_login_refused, unknown._is_lasting = error._is_login_refused, error._is_lasting
     return unknown
 
 

@@ -16,10 +16,10 @@ from weakref import WeakKeyDictionary, WeakSet
 
 from ._connections import Pool
 from ._environment import locate
-from ._errors import RheaError, UnavailableError, with_unknown_outcome
+from ._errors import RheaError, UnavailableError, with_partial_outcome, with_unknown_outcome
 from ._login import Login
 from ._queue import Queue
-from ._request import MALFORMED, RECORDED, Failure, Kind, Reply, Request
+from ._request import Failure, Kind, Reply, Request
 from ._runtime import THREADS, Runtime, Signal, Work, now, run
 from ._sessions import Sessions
 from ._values import Data, to_bytes, to_text
@@ -114,18 +114,20 @@ class Gateways:
                 self.login.accept()
                 return reply
             failure = self.failure(reply)
-            if failure.error.code in RECORDED:
+            if failure.outcome == "final":
                 self.login.accept()
                 raise failure.error
+            if failure.outcome == "partial":
+                raise with_partial_outcome(failure.error)
             if request.headers.get("user") == "" and (user := failure.problem.get("user")):
                 request.headers["user"], request.sends = user, 0  # every copy without the name is refused
                 continue
-            if request.identity and failure.error.code == "SESSION_EXPIRED" and "issueAt" in failure.problem:
+            if request.identity and "issueAt" in failure.problem:
                 issue_at, remembered = failure.problem["issueAt"], failure.problem.get("rememberedMs", 0)
                 failure.is_temporary = self._sessions.correct(request.identity, issue_at, remembered)
             if not failure.is_temporary:
                 # A gateway speaks only for its own attempt, and a proxy may have sent the request to another before.
-                error, is_refused = failure.error, request.sends == 1 and failure.error.code in MALFORMED
+                error, is_refused = failure.error, request.sends == 1 and failure.outcome == "invalid"
                 break
             if last is None or now() < deadline:
                 last = failure

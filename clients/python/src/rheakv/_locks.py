@@ -84,9 +84,7 @@ async def _claim[L: Lease](
         granted = await sending
         lease = kind(gateways, name, ttl, request.sent, granted)
     except BaseException as error:
-        is_refused = isinstance(error, RheaError) and (
-            not isinstance(error, OutcomeUnknownError) or error.code in ("QUOTA_EXCEEDED", "PERMISSION_DENIED")
-        )  # with these codes, another copy would be refused too
+        is_refused = isinstance(error, RheaError) and (error._is_lasting or not isinstance(error, OutcomeUnknownError))
         if request.sends and not is_refused:
             gateways.clean_up(undo)
         else:

@@ -15,16 +15,13 @@ from ._values import ANY_VERSION, Data, Json, require, to_bytes
 
 BATCH_TYPE = "application/vnd.rhea.batch"
 PAGE_TYPE = "application/vnd.rhea.page"
-TEMPORARY_STATUSES = (408, 429, 500, 502, 503, 504)
+PROXY_OUTAGES = (408, 429, 500, 502, 503, 504)
+"""The statuses of a proxy that are worth a retry. A gateway says so itself."""
 ETAG = re.compile(r'(?:W/)?"(v\w+-\w+)(?:-gzip|-br|-zstd)?"')
 """A proxy that compresses may have added W/ or a suffix."""
 
 VERSION = re.compile(r"[!#-+\--~]*")
 """Printable ASCII without the space, quote and comma, which would end its field."""
-RECORDED = ("CONDITION_FAILED", "NOT_FOUND", "LOCK_HELD", "LOCK_LOST", "SEQUENCE_EXHAUSTED")
-"""Results that a store keeps for a write, so that every copy of it gets the same."""
-MALFORMED = ("INVALID_ARGUMENT", "KEY_TOO_LARGE", "VALUE_TOO_LARGE", "BATCH_TOO_LARGE", "POLICY_VIOLATION")
-"""Refuse a request for its form or content, and so every copy of it."""
 
 Kind = Literal["call", "renewal", "list", "wait"]
 
@@ -170,7 +167,8 @@ class Failure:
 
     def __init__(self, reply: Reply, url: str) -> None:
         self.problem: Json = {}
-        self.status = reply.status
+        self.outcome: str | None = None
+        """The gateway's verdict on a write: final, invalid, refused, partial or unknown."""
         seconds = reply.headers.get("retry-after", "")
         self.retry_after = int(seconds) if reply.status == 429 and seconds.isdecimal() else 0
         if reply.cause is not None:
@@ -182,7 +180,7 @@ class Failure:
         try:
             problem = reply.json
             self.error = ERRORS.get(problem["code"], RheaError)(problem["code"], problem["detail"])
-            self.status, self.problem = problem["status"], problem
+            self.problem, self.outcome = problem, problem.get("outcome")
             self.error._is_login_refused = "loginRefused" in problem
         except ValueError, TypeError, KeyError:  # from a proxy, or another kind of server
             self.error = RheaError("UNEXPECTED_RESPONSE", f"{url} answered {reply.status}: {reply.body[:200]!r}")
@@ -192,4 +190,5 @@ class Failure:
             advice = "check its path, or upgrade the cluster first"
             detail = f"{url} is not a gateway of Rhea 0.5.0 or later: {advice} ({self.error.detail})"
             self.error = RheaError("VERSION_UNSUPPORTED", detail)
-        self.is_temporary = self.status in TEMPORARY_STATUSES
+        self.is_temporary = self.problem.get("retryable", reply.status in PROXY_OUTAGES)
+        self.error._is_lasting = self.outcome == "refused" and not (self.is_temporary or self.error._is_login_refused)

@@ -131,9 +131,7 @@ class Stream:
         if self._is_stopped or self._gateways.pool.is_over():
             return
         failure = self._last = self._gateways.failure(reply)
-        # An open stream ends with a 401 when its token expires.
-        is_resumable = failure.is_temporary or failure.status == 507 or (failure.status == 401 and self._count > 0)
-        if not (is_resumable or (self._has_started and self._gateways.login.may_recover(failure.error))):
+        if not (failure.is_temporary or (self._has_started and self._gateways.login.may_recover(failure.error))):
             raise failure.error
         if self._count:
             self._stale_at = now() + STALE_AFTER

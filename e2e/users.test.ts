@@ -1,9 +1,10 @@
 /** Teams share a cluster of real processes: each reaches its own prefixes, and nothing else. */
 import assert from "node:assert/strict";
 import type { RheaClient } from "@rhea/client";
-import { callOnce } from "@rhea/common";
+import { callOnce, type RheaError } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
+import { setBoundary } from "./harness/boundaries.js";
 import { killAll, until } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
@@ -77,6 +78,28 @@ describe("users of a cluster", function () {
     assert.deepEqual([config?.users, user?.name], [null, "ada"]);
     const left = (await root.scan()).map(({ key, value }) => `${key.toString()}=${value.toString()}`);
     assert.deepEqual(left, ["secret/1=old", "shown/1=old"]);
+  });
+
+  it("delete nothing with a deletion that exceeds their grants, whatever its regions", async () => {
+    const cy = await onlyUser("cy");
+    const keys = ["own/x/a", "own/x/m", "own/x/z"];
+    await root.putAll(keys.map((key) => ({ key, value: "" })));
+    for (const key of ["own/x/b", "own/x/y"]) await setBoundary(root.admin, key, true);
+    const many = Array.from({ length: 20_000 }, (_, at) => `own/x/m${at}`);
+    for (const deletion of [
+      () => cy.deleteRange({ prefix: "own" }),
+      () => cy.deleteRange({ all: true }),
+      () => cy.deleteRange("own/", "shown0"),
+      () => cy.deleteAll([...keys, "secret/1"]),
+      () => cy.deleteAll([...keys, ...many, "shown/1"]),
+    ]) {
+      const error = (await deletion().catch((thrown: unknown) => thrown)) as RheaError;
+      assert.deepEqual([error.code, error.details.maybeApplied], [DENIED.code, false], String(deletion));
+      assert.equal((await root.scan({ prefix: "own/x/" })).length, keys.length, String(deletion));
+    }
+    await cy.deleteRange({ prefix: "own/x/" });
+    assert.deepEqual(await root.scan({ prefix: "own/x/" }), []);
+    for (const key of ["own/x/b", "own/x/y"]) await setBoundary(root.admin, key, false);
   });
 
   it("lose everything when they are removed, on connections that are open too", async () => {

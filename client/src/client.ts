@@ -156,7 +156,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...locks.calls,
     ...timestamps.calls,
     ...singleKey,
-    ...createMultiKeyCalls(ctx),
+    ...createMultiKeyCalls(ctx, env),
     ...createScanCalls(ctx, env),
     ...createScanPageCalls(ctx),
     ...createSnapshotCalls(ctx),

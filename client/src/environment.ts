@@ -13,6 +13,8 @@ export interface ClientEnvironment {
   readonly warn?: ((error: RheaError) => void) | undefined;
   /** Calls `release` after the garbage collector has freed `target`. Default: never, as in the simulator. */
   readonly onCollected?: ((target: object, release: () => unknown) => void) | undefined;
+  /** Whether the stores may know the caller as a user, whom grants limit. Default false, as without TLS. */
+  readonly mayBeUser?: boolean | undefined;
   /** The store in this process, if any. Reads with `readOnlySafe: false` prefer its replicas. */
   readonly localStoreId?: (() => number) | undefined;
 }

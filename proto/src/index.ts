@@ -91,7 +91,7 @@ export {
   type Nesting,
   requestParts,
 } from "./request-parts.js";
-export { RouteMask, isPlaceholder } from "./route-mask.js";
+export { FIRST_PLACEHOLDER_ID, RouteMask, isPlaceholder } from "./route-mask.js";
 export { decodeLock, encodeLock, ownerOf, type LockRecord } from "./lock-record.js";
 export { ROW_KINDS, rowPrefixes, type RestoredKind, type RowPrefix } from "./row-kinds.js";
 export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.js";

@@ -15,7 +15,7 @@ interface Range {
 /** Every mask has this span, so each gap follows a span, whose position numbers its placeholder. */
 const LOWEST_KEYS: Range = { start: "", end: "\0\0" };
 /** Far above the ids that PD allocates. */
-const FIRST_PLACEHOLDER_ID = 2 ** 48;
+export const FIRST_PLACEHOLDER_ID = 2 ** 48;
 
 /** No store has such a region. It answers PERMISSION_DENIED, or KEY_NOT_IN_REGION for a key that was granted since. */
 export function isPlaceholder(regionId: number): boolean {

@@ -5,11 +5,13 @@
  */
 import { RheaError } from "@rhea/common";
 import { CommandKind, type KeyValueInit, type KvResult } from "@rhea/proto";
+import type { ClientEnvironment } from "../environment.js";
 import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
 import { clearsTtl, ttlOf, type CallOptions, type ConsistentReadOptions, type WriteOptions } from "../options.js";
 import { readRows } from "../snapshots/read-rows.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
 import { type CommandBody, commandResult, type CallContext } from "./call-context.js";
+import { deletionsOf, requireGrants } from "./grant-check.js";
 import { writeList, type EntryPiece } from "./list-write.js";
 import { sendAtomic } from "./atomic-command.js";
 import { WriteRecord } from "./partial-write.js";
@@ -45,11 +47,15 @@ export interface MultiKeyCalls {
    * `PartialWriteError` if any part failed.
    */
   putAll(entries: readonly PutEntry[], options?: WriteOptions): Promise<void>;
-  /** Deletes any number of keys. Atomicity, timeouts and errors are those of {@link MultiKeyCalls.putAll}. */
+  /**
+   * Deletes any number of keys, or none if one is outside the user's grants. Atomicity, timeouts and errors are those
+   * of {@link MultiKeyCalls.putAll}.
+   */
   deleteAll(keys: readonly Key[], options?: CallOptions): Promise<void>;
   /**
-   * Deletes a range, atomically per region, not across. Rejects with INVALID_ARGUMENT for a bound that is empty or
-   * undefined, and for a range with an open end unless it has `all: true`.
+   * Deletes a range, atomically per region, not across. It deletes nothing if a part is outside the user's grants.
+   * Rejects with INVALID_ARGUMENT for a bound that is empty or undefined, and for a range with an open end unless it
+   * has `all: true`.
    */
   deleteRange(range: RangeToDelete, options?: CallOptions): Promise<void>;
   /** Deletes [start, end). */
@@ -141,7 +147,7 @@ function toComparison(entry: CompareAndPutEntry, index: number): EntryPiece {
   return toPiece({ key: encodeKey(key), expect: expected, ...change }, index);
 }
 
-export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
+export function createMultiKeyCalls(ctx: CallContext, { mayBeUser = false }: ClientEnvironment): MultiKeyCalls {
   return {
     async multiGet(keys, options) {
       const { rows } = await readRows(ctx, keys.map(encodeKey), options);
@@ -160,11 +166,16 @@ export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
     },
     async deleteAll(keys, options) {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
-      await writeList(ctx, pieces, DELETE_ALL, options);
+      if (!mayBeUser || pieces.length < 2) return writeList(ctx, pieces, DELETE_ALL, options);
+      const rest = await requireGrants(ctx, { name: "deleteAll", pieces, commands: deletionsOf(pieces) }, options);
+      // Without a timeout for the call, each batch gets the client's.
+      await writeList(ctx, pieces, DELETE_ALL, options?.timeoutMs === undefined ? options : rest);
     },
     async deleteRange(first: Key | RangeToDelete, second?: Key | CallOptions, third?: CallOptions) {
       const deletion = rangeDeletion(first, second, third);
-      await writeInParts(ctx, [encodeRange(deletion)], DELETE_RANGE, deletion);
+      const pieces = [encodeRange(deletion)];
+      const whole = { name: "deleteRange", pieces, commands: [DELETE_RANGE.command(pieces)] };
+      await writeInParts(ctx, pieces, DELETE_RANGE, mayBeUser ? await requireGrants(ctx, whole, deletion) : deletion);
     },
     async compareAndPutAll(entries, options) {
       const pieces = entries.map(toComparison);

@@ -5,6 +5,8 @@ import type { PartFailure, Piece } from "./fan-out.js";
 /** How many regions, and how many keys of each outcome, the message names. */
 const NAMED = 5;
 
+const LASTING = ["PERMISSION_DENIED", "POLICY_VIOLATION"];
+
 /** A key of the call's list, or a part of its range. */
 export interface WriteTarget {
   /** The key's position in the list; 0 for a range. */
@@ -38,9 +40,9 @@ export interface RegionFailure {
 }
 
 /**
- * A write over several regions of which some failed. `code` is that of the first failure; `failures` has one item per
- * failed part, `outcome` says of every key what became of it. `details.maybeApplied` is true unless it is certain that
- * nothing was written.
+ * A write over several regions of which some failed. `code` is that of a refusal by grants or a policy, or else of the
+ * first failure; `failures` has one item per failed part, `outcome` says of every key what became of it.
+ * `details.maybeApplied` is true unless it is certain that nothing was written.
  */
 export class PartialWriteError extends RheaError {
   readonly failures: readonly RegionFailure[];
@@ -61,7 +63,7 @@ export class PartialWriteError extends RheaError {
       maybeApplied: part.maybeApplied ?? part.error.details.maybeApplied === true,
     }));
     const { summary, maybeApplied } =
-      typeof outcome === "number" ? summarizeCounts(outcome, parts) : summarizeKeys(outcome);
+      typeof outcome === "number" ? summarizeCounts(outcome, parts) : summarizeKeys(name, outcome);
     const places = [...new Set(failures.map(({ regionId, error }) => `region ${regionId}: ${error.code}`))];
     super(
       first.code,
@@ -92,11 +94,13 @@ function summarizeCounts(total: number, failures: readonly RegionFailure[]): Sum
   return { summary: `${failed} of ${total} not confirmed`, maybeApplied: failures.some((part) => part.maybeApplied) };
 }
 
-function summarizeKeys({ applied, notApplied, unknown }: WriteOutcome): Summary {
+function summarizeKeys(name: string, { applied, notApplied, unknown }: WriteOutcome): Summary {
+  const isDeletion = name.startsWith("delete");
+  const done = isDeletion ? "deleted" : "written";
   const lists = [
-    `${applied.length} written`,
-    ...(unknown.length === 0 ? [] : [`${unknown.length} possibly written: ${namesOf(unknown)}`]),
-    ...(notApplied.length === 0 ? [] : [`${notApplied.length} not written: ${namesOf(notApplied)}`]),
+    isDeletion && applied.length > 0 ? `only a part was deleted: ${namesOf(applied)}` : `${applied.length} ${done}`,
+    ...(unknown.length === 0 ? [] : [`${unknown.length} possibly ${done}: ${namesOf(unknown)}`]),
+    ...(notApplied.length === 0 ? [] : [`${notApplied.length} not ${done}: ${namesOf(notApplied)}`]),
   ];
   return { summary: lists.join("; "), maybeApplied: applied.length + unknown.length > 0 };
 }
@@ -119,7 +123,8 @@ export class WriteRecord<P extends Piece> {
 
   /** Throws {@link PartialWriteError} if a part failed. */
   end(failed: readonly PartFailure<P>[]): void {
-    const [first] = failed;
+    // A lasting refusal is the cause to report, because no repeat of the call could succeed.
+    const first = failed.find(({ error }) => LASTING.includes(error.code)) ?? failed[0];
     if (first === undefined) return;
     const unknown = failed.filter(({ maybeApplied }) => maybeApplied).flatMap(({ pieces }) => pieces);
     const refused = failed.filter(({ maybeApplied }) => !maybeApplied).flatMap(({ pieces }) => pieces);

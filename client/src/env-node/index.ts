@@ -49,7 +49,9 @@ function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientE
     );
   }
   const net = environment.net ?? grpcNet({ tls, dial });
-  return { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, warn, onCollected, ...environment, net };
+  const mayBeUser = net.isPlainText !== true;
+  const defaults = { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, warn, onCollected, mayBeUser };
+  return { ...defaults, ...environment, net };
 }
 
 /**

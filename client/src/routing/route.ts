@@ -1,6 +1,6 @@
 /** One region as the client knows it: its key range, epoch and replicas. */
 import { isInRange, type RegionDetail } from "@rhea/common";
-import { PeerRole, type Region } from "@rhea/proto";
+import { FIRST_PLACEHOLDER_ID, PeerRole, type Region } from "@rhea/proto";
 
 export interface Replica {
   readonly storeId: number;
@@ -22,6 +22,16 @@ export interface Route {
   readonly version: number;
   readonly replicas: readonly Replica[];
 }
+
+/** No store has this region, so a store checks an operation for it against the caller's grants, and never runs it. */
+export const PLACEHOLDER_ROUTE: Route = {
+  regionId: FIRST_PLACEHOLDER_ID,
+  start: "",
+  end: "",
+  confVer: 0,
+  version: 0,
+  replicas: [],
+};
 
 /** Turns a region of a message or of an error into a route. */
 export function toRoute(region: Region | RegionDetail): Route {

@@ -80,6 +80,8 @@ export interface OperationInit {
   readonly encode?: ((operation: Operation) => void) | undefined;
   /** Marks an encoded command that changes nothing, so that it is retried and reported as a read. */
   readonly isReadOnly?: boolean;
+  /** Sent to a placeholder region, so that the store only checks it against the caller's grants. It has no result. */
+  readonly isGrantCheck?: boolean;
   /** The read, where it does not depend on the region. */
   readonly read?: ReadInit | undefined;
   /** Makes the read for a region (a scan page ends where its region ends). */
@@ -125,6 +127,7 @@ export class Operation {
   readonly routeKey: string;
   readonly encode: ((operation: Operation) => void) | undefined;
   readonly isWrite: boolean;
+  readonly isGrantCheck: boolean;
   readonly read: ReadInit | undefined;
   readonly readFor: ((operation: Operation, route: Route) => ReadInit) | undefined;
   readonly span: Span | undefined;
@@ -213,6 +216,7 @@ export class Operation {
     this.routeKey = init.routeKey;
     this.encode = init.encode;
     this.isWrite = init.encode !== undefined && init.isReadOnly !== true;
+    this.isGrantCheck = init.isGrantCheck ?? false;
     this.read = init.read;
     this.readFor = init.readFor;
     this.packEntry = init.packEntry;

@@ -127,6 +127,10 @@ export class ResponseHandler {
 
   /** `issueAt` means that the store rejected the write's timestamp because the clock of its issuer is off. */
   #onErrorResponse(operation: Operation, error: RheaError, connection: StoreConnection): void {
+    if (operation.isGrantCheck && error.code === "KEY_NOT_IN_REGION") {
+      this.#deps.resolve(operation, undefined);
+      return;
+    }
     const { issueAt } = error.details;
     if (issueAt !== undefined && operation.idempotency === undefined) {
       this.#deps.sessions.clockErrorMs = issueAt - this.#deps.clock.wallMs();

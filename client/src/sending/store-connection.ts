@@ -30,7 +30,7 @@ import {
 } from "@rhea/proto";
 import { OPENING_MS } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
-import type { Route } from "../routing/route.js";
+import { PLACEHOLDER_ROUTE, type Route } from "../routing/route.js";
 import type { AttemptConnection, Operation } from "./operation.js";
 import { divideResult, encodePack, intoPacks, tracesOf } from "./packs.js";
 import type { Sessions } from "./session.js";
@@ -347,7 +347,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     let wasUrgent = false;
     for (; next < queue.length; next++) {
       const operation = queue[next];
-      const route = operation?.route;
+      const route = operation?.isGrantCheck === true ? PLACEHOLDER_ROUTE : operation?.route;
       if (operation === undefined || route === undefined) continue;
       if (operation.connection !== this || operation.requestId !== ids[next]) continue;
       const isUrgent = operation.priority === "urgent";

@@ -159,7 +159,10 @@ describe("calls on several keys", () => {
 
     proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("PROPOSAL_DROPPED") : "serve");
     const range = await time.finish(partialFailure(client.deleteRange("b", "z", { timeoutMs: 500 })));
-    assert.match(range.message, /^deleteRange: 2 written; 1 not written: \["g", "p"\)/);
+    assert.match(
+      range.message,
+      /^deleteRange: only a part was deleted: \["b", "g"\), \["p", "z"\); 1 not deleted: \["g", "p"\)/,
+    );
   });
 
   it("write all or nothing where the client itself has no room for all parts", async () => {

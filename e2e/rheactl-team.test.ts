@@ -131,13 +131,15 @@ describe("rheactl with the rights of a RheaUser", function () {
     const team = await newUser();
     writeFileSync(at("own"), "mine");
     const { code, out, err } = await ctl(team, `sync --prefix billing/once/ --dir ${at()} --once`);
-    assert.deepEqual([code, out], [0, `${at()} has 2 files\n`]);
+    assert.deepEqual([code, out], [1, `${at()} has 2 files\n`]);
+    assert.match(err, /OPERATION_REFUSED: 3 of 5 keys got no file/);
     assert.deepEqual(err.match(/(?<=billing\/once\/)\S+(?=" gets no file)/g), ["../../out", "own", "dir"]);
     assert.deepEqual(
       ["a", "dir/b", "own"].map((path) => readFileSync(at(path), "utf8")),
       ["a", "dir/b", "mine"],
     );
     assert.match((await ctl(team, `sync --prefix billing/once --dir ${at()}`)).err, /as in billing\/once\/\n/);
+    assert.match((await ctl(team, `sync --prefix billing/noce/ --dir ${at()} --once`)).err, /no key begins with/);
   });
 
   it("never has half a transaction in its files, even if sync is killed or its disk is full", async () => {
@@ -156,6 +158,7 @@ describe("rheactl with the rights of a RheaUser", function () {
       assert.equal(new Set(pair()).size, 1);
     }
     const running = await startSync(team, "billing/t/");
+    assert.match((await ctl(team, `sync --prefix billing/t/ --dir ${at("files")} --once`)).err, /^error LOCKED/);
     const limitFiles = (bytes: string) => execFileSync("prlimit", ["--pid", String(running.pid), `--fsize=${bytes}:`]);
     limitFiles("100");
     await root.atomic().put("billing/t/a", "new").put("billing/t/z", "x".repeat(200)).commit();
@@ -164,7 +167,7 @@ describe("rheactl with the rights of a RheaUser", function () {
     limitFiles("unlimited");
     await until("the files are new", async () => read("a") === "new");
     assert.equal((await running.stop("SIGTERM")).code, 130);
-    assert.equal(readdirSync(at("files/..rhea")).length, 2);
+    assert.equal(readdirSync(at("files/..rhea")).length, 3);
   });
 
   it("keeps its files through a revocation, a lost grant and an outage, and then follows again", async () => {

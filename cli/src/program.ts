@@ -308,7 +308,7 @@ function addWatchCommands(program: Command, run: Runner): void {
     .description("keep a folder equal to a prefix, with a file for each key, until Ctrl-C; all files change at once")
     .requiredOption("--prefix <prefix>", "keys with this prefix, such as app/; the rest of a key is its file's path")
     .requiredOption("--dir <dir>", "the folder; it is made if needed")
-    .addOption(new Option("--once", "write the files and exit").conflicts("debounce"))
+    .addOption(new Option("--once", "write the files and exit; it fails if a key gets no file").conflicts("debounce"))
     .option("--debounce <time>", DEBOUNCE)
     .action(run(lazy(async () => (await import("./sync/sync.js")).sync)));
 }

@@ -29,7 +29,7 @@ describe("an atomic folder", () => {
   const at = folderPerTest();
   /** Each write is a process of its own, as with `sync --once`. */
   async function writeOnce(texts: Texts, warn: (message: string) => void = assert.fail): Promise<boolean> {
-    const folder = await AtomicFolder.open(at("files"), warn);
+    const folder = AtomicFolder.open(at("files"), warn);
     return write(folder, texts).finally(() => folder.close());
   }
 
@@ -42,7 +42,7 @@ describe("an atomic folder", () => {
         return Object.fromEntries(Object.entries(all).filter(([path]) => !directories.has(path)));
       });
     const holds = async (steps: Texts[]): Promise<void> => {
-      const folder = await AtomicFolder.open(at("files"), assert.fail);
+      const folder = AtomicFolder.open(at("files"), assert.fail);
       try {
         for (const texts of steps) {
           await write(folder, texts);
@@ -50,9 +50,9 @@ describe("an atomic folder", () => {
           assert.deepEqual(read(at("files")), texts);
         }
       } finally {
-        await folder.close();
+        folder.close();
       }
-      assert.equal(fs.readdirSync(at("files/..rhea")).length, 2);
+      assert.equal(fs.readdirSync(at("files/..rhea")).length, 3);
     };
     await fc.assert(fc.property(fc.array(states, { minLength: 1, maxLength: 4 }), holds), { numRuns: 25 });
   });
@@ -124,11 +124,36 @@ describe("an atomic folder", () => {
     fs.symlinkSync("..data/unpublished", at("files/unpublished"));
     await writeOnce(texts);
     assert.deepEqual(read(at("files")), texts);
-    assert.equal(fs.readdirSync(at("files/..rhea")).length, 2);
+    assert.equal(fs.readdirSync(at("files/..rhea")).length, 3);
+  });
+
+  it("undoes an edit that has replaced a link, whether or not its key is still there", async () => {
+    await writeOnce({ a: "1", b: "1", c: "1" });
+    for (const name of ["a", "b", "c"]) {
+      fs.writeFileSync(at("edited"), "edited");
+      fs.renameSync(at("edited"), at("files", name));
+    }
+    const warnings: string[] = [];
+    await writeOnce({ a: "1", b: "2" }, (message) => warnings.push(message));
+    assert.deepEqual([read(at("files")), warnings.length], [{ a: "1", b: "2" }, 3]);
+  });
+
+  it("has only files and folders while it is open, so that a reloader can read all of it", async () => {
+    const folder = AtomicFolder.open(at("files"), assert.fail);
+    try {
+      await write(folder, { a: "1", "d/b": "1" });
+      folder.prepare();
+      for (const path of fs.readdirSync(at("files"), { recursive: true, encoding: "utf8" })) {
+        const stats = fs.statSync(at("files", path));
+        assert.ok(stats.isFile() || stats.isDirectory(), path);
+      }
+    } finally {
+      folder.close();
+    }
   });
 
   it("refuses a second writer, and a ConfigMap's volume", async () => {
-    const folder = await AtomicFolder.open(at("files"), assert.fail);
+    const folder = AtomicFolder.open(at("files"), assert.fail);
     await assert.rejects(writeOnce({}), { code: "LOCKED" }).finally(() => folder.close());
     fs.symlinkSync("..2027_01_08_13_00_00.1", at("files/..data"));
     await assert.rejects(writeOnce({}), /belongs to another program/);

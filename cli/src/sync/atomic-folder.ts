@@ -6,6 +6,7 @@
  *     ..rhea/ID/               its files, which never change once it is published
  *     ..rhea/ID.json           their paths, so that even after a restart nobody else's file is deleted
  *     ..rhea/next/             the next generation, which no reader knows yet
+ *     ..rhea/lock              an empty file, which the writer holds
  *
  * Unlike the kubelet, it writes only the changed files. The others are hard links, which it makes ahead of the change.
  */
@@ -14,8 +15,8 @@ import * as fs from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { RheaError, forEachConcurrently, systemErrorCode } from "@rhea/common";
-import { lockDirectory, type DirectoryLock } from "@rhea/common/env-node";
 import { directoriesOf, topOf, type Files } from "./file-names.js";
+import { lockFolder } from "./folder-lock.js";
 
 const DATA = "..data";
 const PRIVATE = "..rhea";
@@ -55,7 +56,7 @@ async function flush(path: string): Promise<void> {
 /** All methods throw the file system's errors. After one, the folder is whole, but must be closed and opened again. */
 export class AtomicFolder {
   readonly #root: string;
-  readonly #lock: DirectoryLock;
+  readonly #lock: Disposable;
   readonly #warn: (message: string) => void;
   #current: Generation | undefined;
   /** The names at the top that are known to be this folder's links. */
@@ -63,14 +64,14 @@ export class AtomicFolder {
   /** Whether `NEXT` has the intact files of `#current`. */
   #isPrepared = false;
 
-  private constructor(root: string, lock: DirectoryLock, warn: (message: string) => void) {
+  private constructor(root: string, lock: Disposable, warn: (message: string) => void) {
     this.#root = root;
     this.#lock = lock;
     this.#warn = warn;
   }
 
   /** Makes the folder if needed, and removes what an interrupted writer has left. Throws LOCKED, INVALID_ARGUMENT. */
-  static async open(root: string, warn: (message: string) => void): Promise<AtomicFolder> {
+  static open(root: string, warn: (message: string) => void): AtomicFolder {
     const data = `${root}/${DATA}`;
     if (fs.lstatSync(data, { throwIfNoEntry: false }) !== undefined && !GENERATION.test(targetOf(data) ?? ""))
       throw new RheaError("INVALID_ARGUMENT", `${data} belongs to another program: give sync a folder of its own`);
@@ -78,21 +79,29 @@ export class AtomicFolder {
     // Values may be secrets. Whoever wants to share them makes the folder first.
     fs.mkdirSync(root, { recursive: true, mode: 0o700 });
     makeDirectory(`${root}/${PRIVATE}`);
-    const folder = new AtomicFolder(root, await lockDirectory(`${root}/${PRIVATE}`), warn);
+    const folder = new AtomicFolder(root, lockFolder(root, `${root}/${PRIVATE}/lock`), warn);
     try {
       folder.#recover();
       return folder;
     } catch (error) {
-      await folder.close();
+      folder.close();
       throw error;
     }
   }
 
-  /** The names at the top that something else has made. No path of `write` may begin with one. */
+  /**
+   * The names at the top that something else has made. No path of `write` may begin with one. A file that has replaced
+   * the link to a published file, as `sed -i` and editors do, is an edit of that file, and is undone.
+   */
   foreignNames(): Set<string> {
     const entries = fs.readdirSync(this.#root, { withFileTypes: true });
+    const isEdited = (entry: fs.Dirent): boolean => entry.isFile() && this.#current?.files.has(entry.name) === true;
+    for (const { name } of entries.filter(isEdited)) {
+      this.#link(name, `${DATA}/${name}`);
+      this.#warn(`${this.#at(name)} was edited, and follows its key again`);
+    }
     const isOwn = (entry: fs.Dirent): boolean =>
-      entry.isSymbolicLink() && (this.#links.has(entry.name) || this.#isLink(entry.name));
+      isEdited(entry) || (entry.isSymbolicLink() && (this.#links.has(entry.name) || this.#isLink(entry.name)));
     this.#links = new Set(entries.filter(isOwn).map(({ name }) => name));
     return new Set(entries.map(({ name }) => name)).difference(this.#links);
   }
@@ -110,10 +119,7 @@ export class AtomicFolder {
     // A link dangles while its name is not in the current generation, so every name changes with the one rename.
     const names = new Set(files.keys().map(topOf));
     for (const name of names.difference(this.#links)) fs.symlinkSync(`${DATA}/${name}`, this.#at(name));
-    if (isChanged) {
-      fs.symlinkSync(next.directory, this.#at(NEXT_LINK));
-      fs.renameSync(this.#at(NEXT_LINK), this.#at(DATA));
-    }
+    if (isChanged) this.#link(DATA, next.directory);
     for (const name of this.#links.difference(names)) if (this.#isLink(name)) fs.unlinkSync(this.#at(name));
     [this.#current, this.#links] = [next, names];
     if (isChanged && old !== undefined) this.#remove(old.directory, [...old.files.keys()]);
@@ -135,16 +141,22 @@ export class AtomicFolder {
   }
 
   /** The published files stay. */
-  async close(): Promise<void> {
+  close(): void {
     try {
       fs.rmSync(this.#at(NEXT), { recursive: true, force: true });
     } finally {
-      await this.#lock.release();
+      this.#lock[Symbol.dispose]();
     }
   }
 
   #at(path: string): string {
     return `${this.#root}/${path}`;
+  }
+
+  /** Replaces a name at the top in one step. */
+  #link(name: string, target: string): void {
+    fs.symlinkSync(target, this.#at(NEXT_LINK));
+    fs.renameSync(this.#at(NEXT_LINK), this.#at(name));
   }
 
   #isLink(name: string): boolean {
@@ -155,6 +167,8 @@ export class AtomicFolder {
     for (const name of [NEXT, NEXT_LINK]) fs.rmSync(this.#at(name), { recursive: true, force: true });
     const current = targetOf(this.#at(DATA));
     for (const name of fs.readdirSync(this.#at(PRIVATE))) {
+      // Release 0.6.0 locked the folder with a socket, which stayed if it was killed.
+      if (name.endsWith(".sock")) fs.rmSync(this.#at(`${PRIVATE}/${name}`), { force: true });
       if (!name.endsWith(".json")) continue;
       const directory = `${PRIVATE}/${name.slice(0, -".json".length)}`;
       // The list is complete before its directory gets its name.

@@ -48,29 +48,40 @@ class FolderSync {
     this.#dir = resolve(context.cli.cwd, dir);
   }
 
-  async open(): Promise<AtomicFolder> {
-    return (this.#folder ??= await AtomicFolder.open(this.#dir, (message) => warn(this.#context, message)));
+  open(): AtomicFolder {
+    return (this.#folder ??= AtomicFolder.open(this.#dir, (message) => warn(this.#context, message)));
   }
 
-  async close(): Promise<void> {
+  close(): void {
     const folder = this.#folder;
     this.#folder = undefined;
-    await folder?.close();
+    folder?.close();
   }
 
   async write(snapshot: Snapshot): Promise<AtomicFolder> {
-    const [{ cli, output }, dir, folder] = [this.#context, this.#dir, await this.open()];
+    const [{ cli, output }, dir, folder] = [this.#context, this.#dir, this.open()];
     const [files, skipped] = layOut(snapshot, this.#prefix, folder.foreignNames());
     const isChanged = await folder.write(files);
     const reported = this.#skipped;
     this.#skipped = skipped;
     for (const [key, why] of skipped)
       if (reported?.get(key) !== why) warn(this.#context, `key ${quoteKey(fromLatin1(key))} gets no file: ${why}`);
+    if (snapshot.size === 0 && (isChanged || reported === undefined))
+      warn(this.#context, `no key begins with ${quoteKey(Buffer.from(this.#prefix))}: check --prefix`);
     const text = `${dir} has ${files.size} ${files.size === 1 ? "file" : "files"}`;
     const record = { dir, files: files.size, skipped: skipped.size };
     if (isChanged || reported === undefined)
       await write(cli.stdout, `${output === "table" ? text : renderRecord(output, record)}\n`);
     return folder;
+  }
+
+  /** For `--once`, whose success tells a program that all its files are there. */
+  async writeAll(snapshot: Snapshot): Promise<void> {
+    await this.write(snapshot);
+    const count = this.#skipped?.size ?? 0;
+    if (count === 0) return;
+    const what = `${count} of ${snapshot.size} keys got no file in ${this.#dir}`;
+    throw new RheaError("OPERATION_REFUSED", `${what}: rename them, or remove what is in their way`);
   }
 
   errorOf(thrown: unknown): RheaError {
@@ -86,7 +97,7 @@ class FolderSync {
     } catch (thrown) {
       const { message, code } = this.errorOf(thrown);
       // The next run opens the folder again, which repeats this cleanup and reports its failure.
-      await this.close().catch(() => undefined);
+      await Promise.try(() => this.close()).catch(() => undefined);
       return { message, exitCode: ERROR_CODES[code].exit };
     }
   }
@@ -108,12 +119,12 @@ export async function sync(context: CommandContext, flags: SyncFlags): Promise<v
   const rethrow = (thrown: unknown): never => {
     throw target.errorOf(thrown);
   };
-  await target.open().catch(rethrow);
+  await Promise.try(() => target.open()).catch(rethrow);
   try {
     const run = (snapshot: Snapshot) => target.run(snapshot);
-    if (flags.once === true) await target.write(await readOnce(context, prefix)).catch(rethrow);
+    if (flags.once === true) await target.writeAll(await readOnce(context, prefix)).catch(rethrow);
     else await follow(context, { range: { prefix }, debounceMs, limit: Infinity, onRefusal: "wait", run });
   } finally {
-    await target.close();
+    target.close();
   }
 }

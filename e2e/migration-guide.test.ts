@@ -100,12 +100,16 @@ describe("the migration guide", function () {
       const workload = await startWorkload([urls([haproxy.address]), APP, ...files], stop.signal);
       const following = await follow("orders");
 
-      const { code, err } = await cutOver(`${checks()} --to-user ${APP}`);
+      if (isOld) {
+        assert.match((await cutOver("")).err, /OPERATION_REFUSED: nothing was changed.*make itself root/);
+        await assert.rejects(onEtcd("user grant-role app root"), /permission denied/);
+      }
+      const { code, err } = await cutOver(`${checks()} --to-user ${APP}${isOld ? " --allow-auth-bypass" : ""}`);
       assert.equal(code, 0, err);
       await workload.finish();
       assert.match((await following.ended).out, /is cut over/);
       for (const said of [following.said(), err])
-        for (const warning of [/v2 API, with data under "\/service"/, /checks no permissions.*restart every member/])
+        for (const warning of [/v2 API, with data under "\/service"/, /checks no permissions/])
           assert.equal(warning.test(said), isOld, said);
 
       await haproxy.reload();

@@ -97,6 +97,7 @@ export function addKeyspaceCommands(program: Command, run: Runner): void {
     .option("--to-cert <file>", "that client's certificate")
     .option("--to-key <file>", "that certificate's private key")
     .option("--to-user <name[:password]>", "that client's user; default password: RHEA_TO_PASSWORD")
+    .option("--allow-auth-bypass", "accept that any client of etcd 3.4 or 3.5 can make itself root under the alarm")
     .option("--undo", "let etcd take writes again after a cutover that did not finish")
     .action(run(lazy(async () => (await import("./keyspaces/cutover.js")).cutover)));
 }

@@ -164,6 +164,6 @@ export class CutoverAttempt {
   /** No alarm stops changes of users and roles, and only a snapshot has their passwords. */
   async #requireSameAuth(): Promise<void> {
     if (this.#authVersion !== undefined && this.#authVersion !== (await authVersion(this.#migration.etcd)))
-      throw refused("etcd's users or roles changed during the cutover: run it again");
+      throw refused("etcd's users or roles changed during the cutover: review them, and run it again");
   }
 }

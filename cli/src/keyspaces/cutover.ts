@@ -14,17 +14,18 @@ import { startProgress, warn } from "../diagnostics.js";
 import { ClientCheck, VIA_WAIT_MS, type ClientOptions } from "./client-check.js";
 import { CutoverAttempt } from "./cutover-attempt.js";
 import { EtcdClient, type FromOptions } from "./etcd-client.js";
-import { liftFence, listFences, newCutoverId, requireNoOtherAlarm } from "./fence.js";
+import { AUTH_BYPASS_REMEDY, authBypassOf, liftFence, listFences, newCutoverId, requireNoOtherAlarm } from "./fence.js";
 import { isFollowing, requireSource, type Migration } from "./follower.js";
 import { readPasswords, type AuthOptions } from "./load-auth.js";
 import { existing, recordOf } from "./manage.js";
-import { warnOfAlarmPermissions, warnOfV2 } from "./source-warnings.js";
+import { warnOfV2 } from "./source-warnings.js";
 import { runSwitch } from "./switch-command.js";
 
 interface CutoverOptions extends FromOptions, AuthOptions, ClientOptions {
   readonly switch?: string;
   readonly switchTimeout?: string;
   readonly undo?: boolean;
+  readonly allowAuthBypass?: boolean;
 }
 
 const SWITCH_TIMEOUT = { minMs: 1, maxMs: 3_600_000 } as const;
@@ -51,7 +52,13 @@ export async function cutover(context: CommandContext, name: string, options: Cu
     }
     await requireNoOtherAlarm(etcd, info);
     await warnOfV2(etcd, progress);
-    if (isAuthEnabled) await warnOfAlarmPermissions(etcd, progress);
+    const bypass = isAuthEnabled ? await authBypassOf(etcd, context.cli) : undefined;
+    if (bypass !== undefined && options.allowAuthBypass !== true)
+      throw new RheaError("OPERATION_REFUSED", `nothing was changed, because ${bypass}: ${AUTH_BYPASS_REMEDY}`);
+    if (bypass !== undefined)
+      progress.warn(
+        `${bypass}: stop or restart every member right after the cutover, and review the users if it is undone`,
+      );
     if (options.switch !== undefined && options.via === undefined)
       progress.warn("without --via, nothing checks that the --switch command has moved the clients");
     const { opened, revision, pauseMs } = await interruptible(context.cli, async ({ signal }) => {
@@ -77,6 +84,7 @@ function checkFlags(options: CutoverOptions): void {
   const credential = options.toCacert ?? options.toCert ?? options.toKey ?? options.toUser;
   if (credential !== undefined && (options.to ?? options.via) === undefined)
     throw invalid("--to-cacert, --to-cert, --to-key and --to-user need --to or --via");
+  if (options.undo === true && options.allowAuthBypass === true) throw invalid("--undo takes no --allow-auth-bypass");
   if (options.undo === true && options.to !== undefined) throw invalid("--undo takes no --to");
   if (options.undo === true && (options.switch ?? options.passwordsFile ?? options.withoutAuth) !== undefined)
     throw invalid("--undo takes no --switch, --passwords-file or --without-auth");

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { folderPerTest, freePort } from "@rhea/testkit";
 import type { CommandContext } from "../commands/context.js";
 import { EtcdClient } from "./etcd-client.js";
-import { liftFence, listFences, newCutoverId, raiseFence, requireFenced } from "./fence.js";
+import { authBypassOf, liftFence, listFences, newCutoverId, raiseFence, requireFenced } from "./fence.js";
 
 for (const variable of ["ETCD_34", "ETCD_35"]) {
   const program = process.env[variable] ?? "";
@@ -22,6 +22,7 @@ for (const variable of ["ETCD_34", "ETCD_35"]) {
       const etcd = new EtcdClient(context as unknown as CommandContext, { from });
       try {
         for await (const line of createInterface(child.stderr)) if (line.includes("ready to serve client")) break;
+        assert.match((await authBypassOf(etcd, context.cli)) ?? "", /etcd 3\.[45]\.\d+ checks no permissions/);
         const keyspace = { name: "a", id: 2 ** 40 };
         const cutoverId = newCutoverId(keyspace);
         await raiseFence(etcd, cutoverId);

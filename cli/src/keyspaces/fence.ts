@@ -5,7 +5,8 @@
 import { randomInt } from "node:crypto";
 import type { KeyspaceRef } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { AlarmAction, AlarmType, HeaderResponse, LeaseRequest } from "@rhea/proto/etcd";
+import { AlarmAction, AlarmType, Empty, HeaderResponse, LeaseRequest, StatusResponse } from "@rhea/proto/etcd";
+import type { CliEnvironment } from "../environment.js";
 import type { EtcdClient } from "./etcd-client.js";
 
 /**
@@ -14,6 +15,8 @@ import type { EtcdClient } from "./etcd-client.js";
  */
 const IDS_PER_KEYSPACE = 2 ** 24;
 
+const BEFORE_3_6 = /^(3\.[0-5]\.|$)/;
+
 const prefixOf = (id: number): number => id - (id % IDS_PER_KEYSPACE);
 
 export const newCutoverId = ({ id }: KeyspaceRef): number => prefixOf(id) + randomInt(1, IDS_PER_KEYSPACE);
@@ -21,6 +24,26 @@ export const newCutoverId = ({ id }: KeyspaceRef): number => prefixOf(id) + rand
 async function alarm(etcd: EtcdClient, action: AlarmAction, memberId = 0): Promise<number[]> {
   return (await etcd.alarm({ action, memberId, alarm: AlarmType.CORRUPT })).alarms.map((one) => one.memberId);
 }
+
+/**
+ * Before 3.6, raising an alarm replaces the layer of etcd that checks permissions at apply, and no other fence is
+ * sound. For an etcd with auth on, resolves to a description of that, or to undefined if its alarm keeps the checks.
+ */
+export async function authBypassOf(etcd: EtcdClient, cli: Pick<CliEnvironment, "sleep">): Promise<string | undefined> {
+  const bypass = (which: string): string =>
+    `under a cutover's alarm, ${which} checks no permissions for changes of users and roles, so any client could make itself root there`;
+  // The storage version reaches 3.6 once all members have. A new cluster takes up to 4 s to set it.
+  for (let seconds = 0; seconds < 6; seconds++) {
+    const { version, storageVersion } = await etcd.call("Maintenance/Status", Empty.encode({}), StatusResponse);
+    if (BEFORE_3_6.test(version)) return bypass(`etcd ${version}`);
+    if (!BEFORE_3_6.test(storageVersion)) return undefined;
+    await cli.sleep(1_000);
+  }
+  return bypass("a member of etcd before 3.6");
+}
+
+export const AUTH_BYPASS_REMEDY =
+  "upgrade etcd to 3.6, or stop its writers and import it without --follow; if only trusted clients can reach it, pass --allow-auth-bypass to the cutover";
 
 export async function raiseFence(etcd: EtcdClient, cutoverId: number): Promise<void> {
   if ((await alarm(etcd, AlarmAction.ACTIVATE, cutoverId)).includes(cutoverId)) return;

@@ -10,13 +10,13 @@ import { bulkTimeoutMs, interruptible, print, type CommandContext } from "../com
 import { progressBar, startProgress } from "../diagnostics.js";
 import type { EtcdClient } from "./etcd-client.js";
 import { compactionAfter, currentHeader } from "./etcd-reads.js";
-import { listFences } from "./fence.js";
+import { AUTH_BYPASS_REMEDY, authBypassOf, listFences } from "./fence.js";
 import { Follower, isFollowing, outlastOutages, replayedRevision, requireSource, type Migration } from "./follower.js";
 import { checkSource, requireNameUnused } from "./load.js";
 import { recordOf } from "./manage.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 import { SnapshotDownload } from "./snapshot-download.js";
-import { warnOfAlarmPermissions, warnOfV2 } from "./source-warnings.js";
+import { warnOfV2 } from "./source-warnings.js";
 
 const POLL_MS = 500;
 
@@ -32,7 +32,8 @@ export async function follow(
   // The lag is this command's output, so it is shown without a terminal too.
   const progress = startProgress({ ...context, progress: context.progress ?? true });
   await warnOfV2(etcd, progress);
-  if (isAuthEnabled) await warnOfAlarmPermissions(etcd, progress);
+  const bypass = isAuthEnabled ? await authBypassOf(etcd, context.cli) : undefined;
+  if (bypass !== undefined) progress.warn(`the cutover will be refused, because ${bypass}: ${AUTH_BYPASS_REMEDY}`);
   const info = await interruptible(context.cli, async ({ signal }) => {
     const migration = { context, etcd, keyspaces, progress, signal };
     const follower = new Follower(migration, await outlastOutages(migration, () => copy(migration, name, settings)));

@@ -3,23 +3,12 @@ import { once } from "node:events";
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { json } from "node:stream/consumers";
-import { Empty, StatusResponse } from "@rhea/proto/etcd";
 import type { Progress } from "../diagnostics.js";
 import type { EtcdClient } from "./etcd-client.js";
 import { identityCheck, type Endpoint } from "./etcd-endpoint.js";
 
 const V2_TIMEOUT_MS = 3_000;
 const KEYS_SHOWN = 10;
-
-/** Before 3.6, raising an alarm replaces the layer of etcd that checks permissions at apply. A restart rebuilds it. */
-export async function warnOfAlarmPermissions(etcd: EtcdClient, progress: Progress): Promise<void> {
-  const { version } = await etcd.call("Maintenance/Status", Empty.encode({}), StatusResponse);
-  if (!/^3\.[0-5]\./.test(version)) return;
-  progress.warn(
-    `under the cutover's alarm, etcd ${version} checks no permissions for changes of users and roles, so any client can make itself root there: ` +
-      "stop or restart every member right after the cutover, and review the users if it is undone",
-  );
-}
 
 /** Call it after another call has found a live endpoint. Never fails. */
 export async function warnOfV2(etcd: EtcdClient, progress: Progress): Promise<void> {

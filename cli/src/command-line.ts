@@ -18,7 +18,7 @@ export class ExitStatus extends Error {
 }
 
 export function createProgram(name: string, description: string): Command {
-  return new Command(name).description(description).version(VERSION).helpCommand(false);
+  return new Command(name).description(description).helpCommand(false);
 }
 
 export function outputOption(format: OutputFormat = "table"): Option {
@@ -58,12 +58,15 @@ export function fail(
   return exitCode;
 }
 
-/** `put KEY VALUE --version V` would print the program's version and exit with 0, as if it had written. */
-function refuseVersionAsCondition(args: readonly string[]): void {
-  const words = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
-  const at = words.slice(0, -1).indexOf("--version");
-  if (at > 0 && words.slice(0, at).some((word) => ["put", "del", "append", "txn"].includes(word)))
-    throw new RheaError("INVALID_ARGUMENT", "--version is not a condition: use put or del with --if-version");
+/**
+ * The parser would find the program's `--version` anywhere, print a number and exit with 0. After a command, the flag
+ * is therefore that command's own, or unknown.
+ */
+function offerVersion(program: Command, args: readonly string[]): void {
+  const takesValue = (word: string | undefined): boolean =>
+    program.options.some(({ required, long, short }) => required && word !== undefined && [long, short].includes(word));
+  const hasCommand = args.some((word, at) => !word.startsWith("-") && !takesValue(args[at - 1]));
+  if (!hasCommand) program.version(VERSION);
 }
 
 /** Runs one command line (without the program's own name) and returns the exit code. Never throws. */
@@ -72,6 +75,7 @@ export async function runProgram(program: Command, args: readonly string[], cli:
     cli.stdout.write(renderCandidates(program, args.slice(1)));
     return 0;
   }
+  offerVersion(program, args);
   let help = "";
   for (const command of withChildren(program)) {
     checkFlags(command, args, (message) => warn({ cli, output: formatIn(args, cli) }, message));
@@ -82,7 +86,6 @@ export async function runProgram(program: Command, args: readonly string[], cli:
     });
   }
   try {
-    refuseVersionAsCondition(args);
     await program.parseAsync(args, { from: "user" });
     return 0;
   } catch (thrown) {

@@ -1,4 +1,5 @@
 // Commands and their flags, as a reference page.
+import { VERSION } from "../../common/src/version.ts";
 import { buildPlugin } from "../../cli/src/kubernetes/plugin.ts";
 import { buildProgram } from "../../cli/src/program.ts";
 import { operatorCommand } from "../../operator/src/bin/operator-command.ts";
@@ -11,8 +12,10 @@ import { code, page, prose, sentence, table } from "./markdown.mjs";
 const NO_ENVIRONMENT = /** @type {never} */ ({ cli: {} });
 const PROGRAMS = [
   localCommand(),
-  buildProgram(NO_ENVIRONMENT),
-  buildPlugin(NO_ENVIRONMENT, () => undefined).name("kubectl rhea"),
+  buildProgram(NO_ENVIRONMENT).version(VERSION),
+  buildPlugin(NO_ENVIRONMENT, () => undefined)
+    .name("kubectl rhea")
+    .version(VERSION),
   operatorCommand({}),
 ];
 

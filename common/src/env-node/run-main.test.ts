@@ -5,12 +5,16 @@ import { existsSync } from "node:fs";
 const MAIN = JSON.stringify(new URL("./run-main.ts", import.meta.url).href);
 
 /** Runs a main with this body in a process of its own. */
-function run(body: string): { readonly status: number | null; readonly stderr: string } {
+function run(body: string, ...args: string[]): { readonly status: number | null; readonly stderr: string } {
   const script = `import { writeFileSync } from "node:fs"; import { runMain } from ${MAIN}; runMain("it", async () => { ${body} });`;
-  const { status, stderr } = spawnSync(process.execPath, ["--import=tsx", "--input-type=module", "-e", script], {
-    env: { ...process.env, NODE_OPTIONS: "" },
-    encoding: "utf8",
-  });
+  const { status, stderr } = spawnSync(
+    process.execPath,
+    ["--import=tsx", "--input-type=module", "-e", script, ...args],
+    {
+      env: { ...process.env, NODE_OPTIONS: "" },
+      encoding: "utf8",
+    },
+  );
   return { status, stderr };
 }
 
@@ -27,6 +31,13 @@ describe("the frame of a process", function () {
     const { status, stderr } = run('throw new Error("two and two are five");');
     assert.match(stderr, /^it: INTERNAL: two and two are five/);
     assert.equal(status, 70);
+  });
+
+  it("prints its version only if it is asked for nothing else @slow", () => {
+    assert.equal(run("throw 1;", "program", "--version").status, 0);
+    const { status, stderr } = run("", "program", "stop", "--version");
+    assert.match(stderr, /^it: INVALID_ARGUMENT: --version takes no other arguments/);
+    assert.equal(status, 2);
   });
 
   for (const [afterMs, code] of [

@@ -1,6 +1,6 @@
 /** The entry-point wrapper of Rhea's servers and the operator's programs: signals, exit codes and fatal errors. */
 import { errorToJson } from "../error-json.js";
-import { ERROR_CODES, type RheaError } from "../errors.js";
+import { ERROR_CODES, RheaError } from "../errors.js";
 import { VERSION } from "../version.js";
 import { writeError } from "../write-error.js";
 import { guardSignals } from "./signals.js";
@@ -32,12 +32,19 @@ function printFatalError(name: string, error: RheaError): void {
 
 /**
  * Runs a process's main and exits with 0, or with the exit code of the error it throws (the error table). With the
- * argument `--version`, before any `--`, it prints the version instead.
+ * sole argument `--version` it prints the version instead. Among others, before any `--`, that is an error.
  */
 export function runMain(name: string, main: (context: MainContext) => Promise<void>): void {
   guardSignals();
   if (process.argv.find((word) => word === "--version" || word === "--") === "--version") {
-    process.stdout.write(`${VERSION}\n`);
+    if (process.argv.length === 3) process.stdout.write(`${VERSION}\n`);
+    else {
+      printFatalError(
+        name,
+        new RheaError("INVALID_ARGUMENT", "--version takes no other arguments, so nothing was done"),
+      );
+      process.exitCode = ERROR_CODES.INVALID_ARGUMENT.exit;
+    }
     return;
   }
   // All files are private to the process's user, including those that libraries create.

@@ -35,6 +35,7 @@ describe("examples/counter", function () {
     members = addresses.join(",");
     configuration = parseConfiguration(members);
     client = new CounterClient(members);
+    await Promise.all(addresses.map(init));
     await Promise.all(addresses.map((address) => start(address)));
   });
   afterEach(async () => {
@@ -44,10 +45,18 @@ describe("examples/counter", function () {
   });
   const folder = folderPerTest();
 
-  async function start(address: string, how: readonly string[] = ["--peers", members]): Promise<void> {
+  function launchServer(address: string, how: readonly string[]): Running {
     const data = folder(address.replace(":", "-"));
     const [first = "", ...rest] = node("counter-server.ts", ["--data", data, "--address", address, ...how]);
-    const process = launch(first, rest);
+    return launch(first, rest);
+  }
+
+  async function init(address: string): Promise<void> {
+    assert.equal((await launchServer(address, ["--init", members]).ended).code, 0);
+  }
+
+  async function start(address: string, how: readonly string[] = []): Promise<void> {
+    const process = launchServer(address, how);
     running.set(address, process);
     await process.says(/counter-server ready: /, 60_000);
   }

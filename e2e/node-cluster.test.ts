@@ -19,12 +19,13 @@ if (cluster.isPrimary) {
 }
 const { listenOn } = await import("@rhea/common/env-node");
 const { embed } = await import("@rhea/embedded");
-const { startRaftServer } = await import("@rhea/raft/env-node");
+const { initRaftServer, startRaftServer } = await import("@rhea/raft/env-node");
 const [address, plainAddress] = process.argv.slice(2);
 const { id } = cluster.worker;
 const kv = await embed({ storeEngineOptions: { rocksDBOptions: { dbPath: "db-" + id }, serverAddress: { port: 0 } } });
 const stateMachine = { onApply() {} };
 const raft = { dataDirectory: "raft-" + id, address, peers: address, groups: [{ groupId: 1, stateMachine }] };
+await initRaftServer(raft);
 process.send({
   node: kv.address,
   fixedPorts: [await outcome(startRaftServer(raft)), await outcome(listenOn(createServer(), plainAddress, "the test"))],

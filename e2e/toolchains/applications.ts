@@ -5,7 +5,7 @@ const IMPORTS = [
   ["connect, RheaError", "@rhea/client"],
   ["embed, readOptions", "@rhea/embedded"],
   ["parsePeer", "@rhea/raft"],
-  ["startRaftServer", "@rhea/raft/env-node"],
+  ["initRaftServer, startRaftServer", "@rhea/raft/env-node"],
 ] as const;
 
 export const ESM_IMPORTS = IMPORTS.map(([names, from]) => `import { ${names} } from "${from}";`).join("\n");
@@ -32,7 +32,9 @@ export const USE = `
       const applied = [];
       const onApply = (entries) => void applied.push(...entries.filter(({ data }) => data.length > 0));
       const groups = [{ groupId: 1, stateMachine: { onApply } }];
-      const raft = await startRaftServer({ dataDirectory: folder + "/raft", address, peers: [parsePeer(address)], groups, logger });
+      const member = { dataDirectory: folder + "/raft", address, peers: [parsePeer(address)], groups, logger };
+      if (round === "first") await initRaftServer(member);
+      const raft = await startRaftServer(member);
       while (!raft.node(1).isLeader) await new Promise((resolve) => setImmediate(resolve));
       await new Promise((onCommitted) => raft.node(1).apply({ data: Buffer.from(round), onCommitted }));
       await raft.node(1).readIndex();

@@ -2,22 +2,21 @@
 import { parseArgs } from "node:util";
 import { createLogger, runMain } from "@rhea/common/env-node";
 import { RheaError } from "@rhea/common";
-import { describeOnSignal, startRaftServer } from "@rhea/raft/env-node";
+import { describeOnSignal, initRaftServer, startRaftServer } from "@rhea/raft/env-node";
 import { COUNTER_GROUP } from "./counter-methods.js";
 import { addCounterService } from "./counter-service.js";
 import { CounterStateMachine } from "./counter-state-machine.js";
 
-const USAGE = "usage: counter-server --data DIRECTORY --address HOST:PORT (--peers HOST:PORT,... | --join)";
+const USAGE = "usage: counter-server --data DIRECTORY --address HOST:PORT [--init HOST:PORT,... | --join]";
 
 runMain("counter-server", async (context) => {
-  const { data, address, peers, join } = readArguments(context.argv);
+  const { data, address, init, join } = readArguments(context.argv);
   const counter = new CounterStateMachine();
+  const groups = [{ groupId: COUNTER_GROUP, stateMachine: counter, snapshots: { intervalMs: 30_000 } }];
+  const member = { dataDirectory: data, address, join, groups };
+  if (init !== undefined) return initRaftServer({ ...member, peers: init });
   const raft = await startRaftServer({
-    dataDirectory: data,
-    address,
-    join,
-    ...(peers === undefined ? {} : { peers }),
-    groups: [{ groupId: COUNTER_GROUP, stateMachine: counter, snapshots: { intervalMs: 30_000 } }],
+    ...member,
     addServices: (server, started) => {
       addCounterService(server, started, counter);
     },
@@ -37,13 +36,13 @@ function readArguments(args: readonly string[]) {
       options: {
         data: { type: "string" },
         address: { type: "string" },
-        peers: { type: "string" },
+        init: { type: "string" },
         join: { type: "boolean", default: false },
       },
     });
-    const { data, address, peers, join } = values;
+    const { data, address, init, join } = values;
     if (data === undefined || address === undefined) throw new Error("--data and --address are needed");
-    return { data, address, peers, join };
+    return { data, address, init, join };
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new RheaError("INVALID_ARGUMENT", `${why}\n${USAGE}`, { cause });

@@ -11,7 +11,8 @@ import {
   type Configuration,
 } from "../standalone/admin-client/index.js";
 import type { PeerInfo, StateMachine } from "../node/index.js";
-import { startRaftServer, type RaftServer } from "./index.js";
+import { initAndStart } from "./testing/first-start.js";
+import type { RaftServer } from "./index.js";
 
 const GROUP = 7;
 
@@ -42,7 +43,7 @@ describe("CliService over gRPC", function () {
 
   async function start(address: string, join_: boolean): Promise<void> {
     const peers = addresses.slice(0, 3).join(",");
-    const server = await startRaftServer({
+    const server = await initAndStart({
       dataDirectory: pathOf(address.replace(":", "-")),
       address,
       ...(join_ ? { join: true } : { peers }),

@@ -7,7 +7,8 @@ import { folderPerTest, freePort, polling } from "@rhea/testkit";
 import type { PeerInfo, StateMachine } from "../node/index.js";
 import { createCliService, parseConfiguration, parsePeer, type CliService } from "../standalone/admin-client/index.js";
 import { writeFirstMembers } from "../standalone/server/first-members.js";
-import { startRaftServer, type NodeRaftServerOptions, type RaftServer } from "./index.js";
+import { initAndStart } from "./testing/first-start.js";
+import type { NodeRaftServerOptions, RaftServer } from "./index.js";
 
 const until = polling(nodeScheduler, 30_000);
 
@@ -49,7 +50,7 @@ describe("the members of a raft server", function () {
   async function start(address: string, options: Partial<NodeRaftServerOptions>): Promise<void> {
     const { state, groups } = counter();
     const limits = { tickMs: 30 };
-    const raft = await startRaftServer({ dataDirectory: pathOf(address), address, groups, limits, ...options });
+    const raft = await initAndStart({ dataDirectory: pathOf(address), address, groups, limits, ...options });
     running.set(address, { raft, state });
   }
   async function stop(address: string): Promise<void> {
@@ -99,8 +100,10 @@ describe("the members of a raft server", function () {
       [[parsePeer(a), { ...parsePeer(b), address: c }], /lacks its address or that address's store ID/],
       [[parsePeer(a), { ...parsePeer(b), peerId: -1 }], /index -1/],
     ]);
-    for (const [peers, message] of lists)
+    for (const [peers, message] of lists) {
       await assert.rejects(start(a, { peers }), { code: "INVALID_CONFIG", message });
+      rmSync(pathOf(a), { recursive: true });
+    }
   });
 
   it("are refused by createGroup if several processes would be the same peer", async () => {

@@ -7,7 +7,8 @@ import { grpcNet } from "@rhea/rpc";
 import { folderPerTest, freePort, polling } from "@rhea/testkit";
 import { storeIdOf } from "../standalone/admin-client/index.js";
 import type { RaftNode, StateMachine } from "../node/index.js";
-import { startRaftServer, type NodeRaftServerOptions, type RaftServer } from "./index.js";
+import { initAndStart } from "./testing/first-start.js";
+import { initRaftServer, startRaftServer, type NodeRaftServerOptions, type RaftServer } from "./index.js";
 
 const GROUP = 7;
 const LIMITS = { tickMs: 20 };
@@ -81,7 +82,7 @@ describe("startRaftServer", function () {
     const sum = new Sum();
     const removed: number[] = [];
     const groups = [{ groupId: GROUP, stateMachine: sum, onRemoved: () => void removed.push(GROUP) }];
-    const raft = await startRaftServer(options(address, sum, { groups, ...more }));
+    const raft = await initAndStart(options(address, sum, { groups, ...more }));
     const member = { raft, sum, removed };
     running.set(address, member);
     return member;
@@ -103,6 +104,7 @@ describe("startRaftServer", function () {
     until(`${value} everywhere`, () => [...running.values()].every(({ sum }) => sum.value === value) || undefined);
 
   it("warns of options that it does not know", async () => {
+    await initRaftServer(options(addresses[0] ?? "", new Sum()));
     const [address = ""] = addresses;
     const warnings: string[] = [];
     const onWarning = ({ name, message }: Error) => {
@@ -257,10 +259,43 @@ describe("startRaftServer", function () {
     await add(1);
   });
 
+  it("begins a group only after initRaftServer, so that members with lost volumes do not start over", async () => {
+    const [address = ""] = addresses;
+    const alone = options(address, new Sum(), { peers: address });
+    const refusal = { code: "DISK_LOST", message: /run initRaftServer once\. Check .*mounts.*`join: true`/ };
+    for (const attempt of [1, 2]) await assert.rejects(startRaftServer(alone), refusal, `attempt ${attempt}`);
+    await initRaftServer({ ...alone, peers: `${address},mistyped:1` });
+    await initRaftServer(alone);
+    await start(address);
+    await add(1);
+    await assert.rejects(initRaftServer(alone), { code: "LOCKED" });
+    await stop(address);
+    await assert.rejects(initRaftServer(alone), { code: "ALREADY_EXISTS" });
+    rmSync(directoryOf(address), { recursive: true });
+    await assert.rejects(startRaftServer(alone), refusal);
+  });
+
+  it("begins a further group only after initRaftServer, which leaves the others alone", async () => {
+    const [address = ""] = addresses;
+    await start(address, { peers: address });
+    await add(3);
+    await stop(address);
+    const sum = new Sum();
+    const groups = [
+      { groupId: GROUP, stateMachine: sum, peers: "elsewhere:1" },
+      { groupId: GROUP + 1, stateMachine: new Sum() },
+    ];
+    const more = { peers: address, groups };
+    await assert.rejects(start(address, more), { code: "INVALID_CONFIG", message: /group 8 has not begun/ });
+    await initRaftServer(options(address, sum, more));
+    const { raft } = await start(address, more);
+    await until("both groups", () => (sum.value === 3 && raft.node(GROUP + 1).isLeader) || undefined);
+  });
+
   describe("refuses", () => {
     const refused = (more: Partial<NodeRaftServerOptions>, code: RheaError["code"], message: RegExp) =>
       assert.rejects(
-        startRaftServer(options(addresses[0] ?? "", new Sum(), more)).then((raft) => raft.close()),
+        initAndStart(options(addresses[0] ?? "", new Sum(), more)).then((raft) => raft.close()),
         (error: RheaError) => {
           assert.equal(error.code, code);
           assert.match(error.message, message);

@@ -1,4 +1,4 @@
-/** The one call for applications: a process of raft groups on Node. */
+/** The calls for applications: a process of raft groups on Node. */
 import { RheaError, isLoopbackAddress, silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
 import {
   adaptLogger,
@@ -12,7 +12,7 @@ import {
 } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import type { RaftServer, RaftServerGroup, RaftServerOptions } from "../standalone/server/api.js";
-import { openRaftServer } from "../standalone/server/open-raft-server.js";
+import { initGroups, openRaftServer } from "../standalone/server/open-raft-server.js";
 import { resolveSettings } from "../standalone/server/settings.js";
 
 /** {@link RaftServerOptions}, and what concerns Node. */
@@ -62,23 +62,41 @@ const GROUP_OPTIONS: Record<keyof RaftServerGroup, true> = {
 };
 
 /**
- * Starts raft in this process: makes and locks the directory, opens the log, bootstraps its groups or continues from
- * what the directory holds, and serves them. A process that was killed calls it again with the same options, and no
- * acknowledged entry is lost. Resolves once it serves; leaders are elected afterwards.
+ * Prepares this process as a first member of new groups, which its next {@link startRaftServer} begins. Run it once on
+ * each first member, with the same options, and keep it out of the application's start: there it would take an
+ * unmounted volume for a new group. Groups that have run in the directory are left alone.
+ *
+ * @throws RheaError ALREADY_EXISTS if all its groups have run here; otherwise as {@link startRaftServer}.
+ */
+export async function initRaftServer(options: NodeRaftServerOptions): Promise<void> {
+  const { settings, env, lock } = await prepare(options, "initRaftServer");
+  await initGroups(settings, options, env).finally(() => lock.release());
+}
+
+/**
+ * Starts raft in this process: locks the directory, opens the log, begins the groups that {@link initRaftServer} has
+ * prepared or continues from what the directory holds, and serves them. A process that was killed calls it again with
+ * the same options, and no acknowledged entry is lost. Resolves once it serves; leaders are elected afterwards.
  *
  * An unknown option causes a process warning.
  *
  * @throws RheaError INVALID_CONFIG for options that make no sense or do not fit the directory; LOCKED if another
- *   process uses it; DISK_LOST if a part of it is missing or older than the rest; CORRUPTION, DISK_FAILED; UNAVAILABLE
- *   if the address is taken.
+ *   process uses it; DISK_LOST if it is empty without `join`, or a part is missing or older than the rest; CORRUPTION,
+ *   DISK_FAILED; UNAVAILABLE if the address is taken.
  */
 export async function startRaftServer(options: NodeRaftServerOptions): Promise<RaftServer> {
+  const { settings, env, lock } = await prepare(options, "startRaftServer");
+  return openRaftServer(settings, options, env, () => lock.release());
+}
+
+/** Checks the options, and then makes and locks the directory. */
+async function prepare(options: NodeRaftServerOptions, call: string) {
   requireNode();
   const { tls } = options;
   const logger = adaptLogger(options.logger ?? silentLogger);
-  warnOfUnknown(options, SERVER_OPTIONS, "startRaftServer");
+  warnOfUnknown(options, SERVER_OPTIONS, call);
   const settings = resolveSettings(options);
-  for (const group of options.groups) warnOfUnknown(group, GROUP_OPTIONS, `startRaftServer: group ${group.groupId}`);
+  for (const group of options.groups) warnOfUnknown(group, GROUP_OPTIONS, `${call}: group ${group.groupId}`);
   // Load the certificates first, so that invalid ones leave no files behind.
   const net = options.net ?? grpcNet({ tls, logger });
   requireTlsOrLoopback(options, net, options.server === undefined ? settings.listen : settings.address);
@@ -86,7 +104,7 @@ export async function startRaftServer(options: NodeRaftServerOptions): Promise<R
   await nodeDisk.mkdir(settings.logDirectory);
   const lock = await lockDirectory(settings.dataDirectory);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
-  return openRaftServer(settings, options, env, () => lock.release());
+  return { settings, env, lock };
 }
 
 function requireTlsOrLoopback(options: NodeRaftServerOptions, net: Net, listen: string): void {

@@ -46,8 +46,7 @@ export interface RaftServerGroup {
 /** How to start a server. */
 export interface RaftServerOptions {
   /**
-   * The directory of this process alone; made if absent. What it holds decides whether the process starts fresh or
-   * continues.
+   * The directory of this process alone. It must have been prepared by `initRaftServer`, unless `join` is set.
    */
   readonly dataDirectory: string;
   /** Where the log is, for a disk of its own. Default: `log` in the data directory. */
@@ -61,8 +60,8 @@ export interface RaftServerOptions {
   readonly listen?: string;
   /**
    * The first members, `"a:7411,b:7411,c:7411/learner"` or what `parseConfiguration` gives: the same text in each of
-   * their processes. Indexes may repeat, as in JRaft. Examined only by groups that are new in an empty directory; later
-   * the groups themselves know who is in them.
+   * their processes. Indexes may repeat, as in JRaft. Read only by `initRaftServer`; later the groups themselves know
+   * who is in them.
    */
   readonly peers?: string | readonly PeerInfo[];
   /**

@@ -16,9 +16,10 @@ import { IncarnationRegistry } from "../../identity/incarnation-registry.js";
 import { openLog } from "../../log/index.js";
 import { createRaftHost, resolveLimits } from "../../node/index.js";
 import type { RaftServer, RaftServerEnvironment, RaftServerOptions } from "./api.js";
+import { writeFirstMembers } from "./first-members.js";
 import { withReplacementAdvice } from "./replacement-advice.js";
 import { ServedGroups } from "./served-groups.js";
-import type { Settings } from "./settings.js";
+import { ownPeer, requireElectable, type Settings } from "./settings.js";
 
 const SERVER_GRACE_MS = 200;
 
@@ -38,10 +39,8 @@ export function openRaftServer(
   const { onFatal } = failure;
   return withClosers(async (closers) => {
     closers.add(unlock);
-    const opening = openStorage(settings, options, env, failure, closers).catch((error: unknown) => {
-      throw error instanceof RheaError ? withReplacementAdvice(error, settings) : error;
-    });
-    const { log, incarnation, uuid, known } = await opening;
+    const opening = requireData(settings, env).then(() => openStorage(settings, options, env, failure, closers));
+    const { log, incarnation, uuid, known } = await opening.catch(rethrowWithAdvice(settings));
     const { tickMs, electionTicks } = resolveLimits(options.limits);
     const electionMs = tickMs * electionTicks;
     const groups = new ServedGroups({ ...env, settings, log, removalGraceMs: electionMs, onFatal });
@@ -90,6 +89,43 @@ export function openRaftServer(
     await Promise.allSettled([...host.groups()].map((node) => node.started()));
     return raft;
   });
+}
+
+/**
+ * Records the first members of the groups that have never run in the directories, which the caller has made and locked.
+ * The next start begins them. Throws ALREADY_EXISTS if there is none.
+ */
+export function initGroups(settings: Settings, options: RaftServerOptions, env: RaftServerEnvironment): Promise<void> {
+  return withClosers(async (closers) => {
+    const opening = openStorage(settings, options, env, watchFailure(settings, options, env), closers);
+    const { log } = await opening.catch(rethrowWithAdvice(settings));
+    const groups = settings.groups.filter(({ groupId }) => log.group(groupId)?.lifecycle === undefined);
+    if (groups.length === 0) {
+      const why = `all groups have already run in ${settings.dataDirectory}`;
+      throw new RheaError("ALREADY_EXISTS", `${why}: nothing was changed; keep initRaftServer out of the usual start`);
+    }
+    for (const { groupId, firstMembers } of groups) {
+      ownPeer(settings, groupId, firstMembers);
+      requireElectable(groupId, firstMembers);
+    }
+    for (const { groupId, firstMembers } of groups)
+      await writeFirstMembers(env.disk, settings.dataDirectory, groupId, firstMembers);
+    await closers.close();
+  });
+}
+
+const rethrowWithAdvice =
+  (settings: Settings) =>
+  (error: unknown): never => {
+    throw error instanceof RheaError ? withReplacementAdvice(error, settings) : error;
+  };
+
+/** An unmounted volume looks like a new directory, and a majority of such members would elect a leader without data. */
+async function requireData({ dataDirectory, logDirectory, joins }: Settings, { disk }: RaftServerEnvironment) {
+  if (joins || (await readIdentity({ disk, dataDirectory, logDirectory })) !== undefined) return;
+  // `claim` has a better message for a log without its identity.
+  if ((await disk.list(logDirectory)).length > 0) return;
+  throw new RheaError("DISK_LOST", `${dataDirectory} has no data. To begin a new group, run initRaftServer once`);
 }
 
 /** The first error that stops the server. */

@@ -1,6 +1,7 @@
 /**
  * Starts the groups of a standalone raft server. Each is bootstrapped, restarted from storage, or waits to be added by
- * its leader. The log decides which, never the options: a peer that has existed here is never bootstrapped again.
+ * its leader. The directory decides which, never the options: only `initGroups` prepares a bootstrap, and a peer that
+ * has existed here is never bootstrapped again.
  */
 import { RheaError, rateLimitedLogger, type Environment, type Logger } from "@rhea/common";
 import { EMPTY_CONF_STATE } from "../../core/index.js";
@@ -9,7 +10,7 @@ import type { GroupOptions, PeerInfo, RaftHost, RaftNode, UnknownPeerMessage } f
 import { repeatedId } from "../../node/members/peer-ids.js";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import { readFirstMembers, removeFirstMembers, writeFirstMembers } from "./first-members.js";
-import { requireElectable, type GroupSettings, type Settings } from "./settings.js";
+import { ownPeer, type GroupSettings, type Settings } from "./settings.js";
 import { confirmedMembers, withOwnAddress } from "./shared-index.js";
 
 export interface ServedGroupsOptions extends Pick<Environment, "disk" | "clock" | "scheduler" | "logger"> {
@@ -137,9 +138,9 @@ export class ServedGroups {
     group: GroupSettings,
     lifecycle: GroupLifecycle | undefined,
   ): Promise<{ readonly peerId: number; readonly peers: readonly PeerInfo[] } | undefined> {
-    const { groupId, firstMembers } = group;
+    const { groupId } = group;
     const { disk, settings } = this.#options;
-    const { dataDirectory, storeId, address } = settings;
+    const { dataDirectory } = settings;
     if (lifecycle?.state === "destroyed") {
       await this.#clear(groupId); // the process may have ended in the middle of it
       return undefined;
@@ -150,20 +151,10 @@ export class ServedGroups {
       await writeFirstMembers(disk, dataDirectory, groupId, recorded);
     }
     if (lifecycle !== undefined) return { peerId: lifecycle.peerId, peers: recorded ?? [] };
-    if (recorded === undefined && settings.joins) return undefined;
-    const peers = recorded ?? firstMembers;
-    const own = peers.find((peer) => peer.storeId === storeId);
-    if (own === undefined) {
-      const members = peers.map((peer) => peer.address ?? `peer ${peer.peerId}`).join(", ");
-      const why = `group ${groupId}: ${address} is not among its first members (${members || "none are given"})`;
-      const advice = "use one of their addresses, or `join: true` in a process that is added later";
-      throw new RheaError("INVALID_CONFIG", `raft server: ${why}: ${advice}`);
-    }
-    if (recorded === undefined) {
-      requireElectable(groupId, peers);
-      await writeFirstMembers(disk, dataDirectory, groupId, peers);
-    }
-    return { peerId: own.peerId, peers };
+    if (recorded !== undefined) return { peerId: ownPeer(settings, groupId, recorded).peerId, peers: recorded };
+    if (settings.joins) return undefined;
+    const advice = "run initRaftServer once if the group is new, or start with `join: true` to be added to it";
+    throw new RheaError("INVALID_CONFIG", `raft server: group ${groupId} has not begun in ${dataDirectory}: ${advice}`);
   }
 
   #groupOptions(group: GroupSettings, peerId: number, peers: readonly PeerInfo[]): GroupOptions {

@@ -70,6 +70,15 @@ function resolveGroup(group: RaftServerGroup, options: RaftServerOptions, joins:
   return { ...group, firstMembers, hasSnapshots: canSave && group.snapshots !== false };
 }
 
+/** Returns this process's peer among a group's first members. Throws INVALID_CONFIG. */
+export function ownPeer({ storeId, address }: Settings, groupId: number, peers: readonly PeerInfo[]): PeerInfo {
+  const own = peers.find((peer) => peer.storeId === storeId);
+  if (own !== undefined) return own;
+  const members = peers.map((peer) => peer.address ?? `peer ${peer.peerId}`).join(", ");
+  const why = `group ${groupId}: ${address} is not among its first members (${members || "none are given"})`;
+  throw refuse(`${why}: use one of their addresses, or \`join: true\` in a process that is added later`);
+}
+
 /**
  * Refuses the first members of a new group if they could never elect a leader or reach each other.
  * @throws RheaError INVALID_CONFIG

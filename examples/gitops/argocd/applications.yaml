@@ -57,4 +57,5 @@ spec:
     namespace: billing
   syncPolicy:
     automated: { prune: true, selfHeal: true } # removes old ConfigMaps; a pruned RheaData keeps its keys
-    syncOptions: [CreateNamespace=true, PruneLast=true]
+    # No PruneLast: a renamed RheaData is healthy only once the old one is pruned, which would wait for it to be healthy.
+    syncOptions: [CreateNamespace=true]

@@ -100,6 +100,9 @@ data:
           health.status = "Healthy"
         elseif condition.reason == "ClusterPaused" then
           health.status = "Suspended"
+        elseif condition.reason == "SourceMissing" then
+          -- A sync with waves or hooks would wait forever, and keep a revert from being applied.
+          health.status = "Degraded"
         end
       end
     end

@@ -190,7 +190,7 @@ describe("health in Argo CD, and for a RheaCluster in Flux", () => {
     ["RheaKeyspace", "full", object("False", "True", "OutOfSpace"), "Degraded: OutOfSpace"],
     ["RheaData", "applied", object("True", "False", "Applied"), "Healthy"],
     ["RheaData", "changed", object("True", "False", "Applied", 1), "Progressing"],
-    ["RheaData", "without its source", object("False", "False", "SourceMissing"), "Progressing"],
+    ["RheaData", "without its source", object("False", "False", "SourceMissing"), "Degraded"],
     ["RheaData", "blocked", object("False", "True", "Blocked"), "Degraded: Blocked"],
     ["RheaUser", "over its quota", object("True", "False", "QuotaExceeded"), "Healthy"],
     ["RheaUser", "refused", object("False", "True", "PrefixNotAllowed"), "Degraded: PrefixNotAllowed"],
@@ -209,6 +209,11 @@ describe("health in Argo CD, and for a RheaCluster in Flux", () => {
       if (flux !== undefined) assert.equal(fluxHealth(kind, value), flux);
     });
   }
+
+  it("no Application prunes last, which a renamed RheaData would wait for forever", () => {
+    const applications = parseAllDocuments(read("argocd/applications.yaml"));
+    assert.doesNotMatch(JSON.stringify(applications), /PruneLast/);
+  });
 
   it("a new object of every kind is in progress", () => {
     for (const file of readdirSync(new URL("../../crds/", GITOPS)).filter((name) => name.endsWith(".yaml"))) {

@@ -5054,6 +5054,7 @@ spec:
                   type: object
                 maxItems: 16
                 minItems: 1
+                nullable: true
                 type: array
                 x-kubernetes-list-type: atomic
               quota:
@@ -5549,4 +5550,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: fa42581bd3020f9fafb3e466a7872777d5cbb8a89cfebf4bb4246a096ff91d90
+# checksum: 9df5c956d3bda00890c23cca2beff3d19a2ad488633e22b40a9a4f9e655119b8

@@ -144,6 +144,27 @@ describe("a team with only its own rights", () => {
     for (const part of [/currency/, /USD/, /config\/old/]) assert.match(out, part);
   });
 
+  it("loses no key and gains no grant by a null in a manifest", async () => {
+    const send = (verb: string, object: object) => kubectl([verb, "-f", "-"], JSON.stringify(object));
+    const refusal = async (object: string): Promise<string> => {
+      const ready = '{.status.conditions[?(@.type=="Ready")]';
+      await kubectl(["wait", `--for=jsonpath=${ready}.reason}=NullField`, object, "--timeout=50s"]);
+      return kubectl(["get", object, "-o", `jsonpath=${ready}.message}`]);
+    };
+    await send("apply", config({ currency: "EUR", old: null }));
+    assert.match(await refusal("rheadata/config"), /spec\.data\.old is null/);
+    assert.equal(String(await (await demo.connect()).get(`${billing.namespace}/config/old`)), "1");
+    await send("apply", config({ currency: "EUR", old: "1" }));
+    await kubectl(["wait", "--for=condition=Ready", "rheadata/config", "--timeout=50s"]);
+    // Helm 3 installs as `create` does, without kubectl's annotation.
+    for (const verb of ["apply", "create"]) {
+      await send(verb, manifest(billing, "RheaUser", verb, { grants: null }));
+      assert.match(await refusal(`rheauser/${verb}`), /spec\.grants is null/);
+      await assert.rejects(kubectl(["get", "secret", `${verb}-rhea`]), /not found/);
+      await kubectl(["delete", "rheauser", verb]);
+    }
+  });
+
   it("gets its keys as files in a pod", async () => {
     const pod = readFileSync(inClone("examples/teams/files.yaml"), "utf8")
       .replaceAll(/(?<=namespace: |prefix, )billing/g, billing.namespace)

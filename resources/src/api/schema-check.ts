@@ -66,7 +66,9 @@ function strictSchema(schema: Schema, kind: string, name: Schema): Schema {
 }
 
 function close(node: Schema): Schema {
+  // A CRD keeps a null only so that the operator can refuse it.
   const result: Record<string, unknown> = { ...node };
+  delete result["nullable"];
   const properties = node["properties"] as Record<string, Schema> | undefined;
   if (properties !== undefined) {
     result["properties"] = Object.fromEntries(Object.entries(properties).map(([key, child]) => [key, close(child)]));

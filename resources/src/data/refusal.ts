@@ -10,6 +10,7 @@ export interface Refusal {
   readonly reason:
     | "SourceMissing"
     | "InvalidKey"
+    | "NullField"
     | "TooLarge"
     | "QuotaExceeded"
     | "Blocked"

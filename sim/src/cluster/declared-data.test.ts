@@ -33,9 +33,10 @@ class Simulation {
     for (const name of ["operator-a", "operator-b"]) this.#startOperator(name);
   }
 
-  declare(name: string, spec: object): void {
+  declare(name: string, spec: object, annotations: Record<string, string> = {}): void {
     const base = { clusterName: CLUSTER.name, clusterNamespace: NAMESPACE, prefix: `team/${name}/` };
-    this.sim.server.apply(RESOURCES.rheaData, { metadata: keyOf(name), spec: { ...base, ...spec } }, KUBECTL);
+    const metadata = { ...keyOf(name), annotations };
+    this.sim.server.apply(RESOURCES.rheaData, { metadata, spec: { ...base, ...spec } }, KUBECTL);
   }
 
   status(name: string): RheaDataStatus {
@@ -167,6 +168,19 @@ describe("RheaData on Kubernetes @slow", function () {
   before(async () => {
     fixture = new Simulation();
     await apply("first", {});
+  });
+
+  it("deletes no key for a null that kubectl has dropped, but does once the key has left the manifest", async () => {
+    await apply("null", { data: { a: "1", b: "2" } });
+    const applyAsKubectl = (data: object, reason: string) => {
+      const annotations = { "kubectl.kubernetes.io/last-applied-configuration": JSON.stringify({ spec: { data } }) };
+      fixture.declare("null", { data: { a: "1" } }, annotations);
+      return fixture.reports("null", reason);
+    };
+    assert.match(await applyAsKubectl({ a: "1", b: null }, "NullField"), /^spec\.data\.b is null/);
+    assert.equal(await fixture.stored("null"), "a=1 b=2");
+    await applyAsKubectl({ a: "1" }, "Applied");
+    assert.equal(await fixture.stored("null"), "a=1");
   });
 
   it("corrects or reports drift within 2 s, and then writes nothing", async () => {

@@ -54,7 +54,7 @@ spec:
                 - rule: >-
                     self.clusterName == oldSelf.clusterName && (has(self.clusterNamespace) ? self.clusterNamespace : '') == (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '')
                   message: "clusterName and clusterNamespace are immutable: create another RheaUser"
-                # The API server drops a field that is null, and so does kubectl.
+                # An update that drops a null looks like this, and CEL takes a null for a missing field.
                 - rule: "has(self.grants) || !has(oldSelf.grants)"
                   message: "grants is missing or null, which would let the user write its whole namespace: list its grants"
               properties:
@@ -71,6 +71,8 @@ spec:
                 grants:
                   description: Keys the user can read or write. Each prefix starts with NAMESPACE/, or for reading with one of the cluster's teams.sharedPrefixes. If unset, the user can write NAMESPACE/.
                   type: array
+                  # Kept so that the operator can refuse it. The API server would drop the null of a Helm 3 install.
+                  nullable: true
                   x-kubernetes-list-type: atomic
                   minItems: 1
                   maxItems: 16

@@ -163,6 +163,7 @@ export const RHEA_USER_SCHEMA: Readonly<Record<string, unknown>> = {
         "grants": {
           "description": "Keys the user can read or write. Each prefix starts with NAMESPACE/, or for reading with one of the cluster's teams.sharedPrefixes. If unset, the user can write NAMESPACE/.",
           "type": "array",
+          "nullable": true,
           "x-kubernetes-list-type": "atomic",
           "minItems": 1,
           "maxItems": 16,

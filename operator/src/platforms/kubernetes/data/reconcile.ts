@@ -18,6 +18,7 @@ import { clusterNamespaceOf, sourceRefOf } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
 import type { PlatformDeps } from "../deps.js";
+import { droppedNulls, nullMessage } from "../null-fields.js";
 import { describeError } from "../observe/pd-connection.js";
 import { formatTime } from "../times.js";
 import { requireLeader } from "../execute/writer.js";
@@ -168,6 +169,9 @@ async function readDesired(context: Context, { isGranted }: Target): Promise<Des
   const { spec, metadata } = object;
   if (isDeleted(object))
     return { kind: "release", deletesKeys: isGranted && spec.deletionPolicy === "Delete", lacksGrant: !isGranted };
+  const nulls = droppedNulls(object);
+  if (nulls.length > 0)
+    return { kind: "refused", reason: "NullField", message: nullMessage(nulls, "no key is changed") };
   const sources = (spec.sources ?? [])
     .map(sourceRefOf)
     .map(({ kind, name }) =>

@@ -38,6 +38,7 @@ export const REASONS = {
   Blocked: "stalled",
   KeyExists: "stalled",
   InvalidKey: "stalled",
+  NullField: "stalled",
   TooLarge: "stalled",
   QuotaExceeded: "stalled",
   DataMissing: "stalled",

@@ -130,6 +130,7 @@ export const REASONS = {
   IssuerDamaged: "stalled",
   OutOfSpace: "stalled",
   ClientCaInvalid: "stalled",
+  NullField: "stalled",
   RestoreNotAllowed: "stalled",
   RestoreFailed: "stalled",
 } as const;

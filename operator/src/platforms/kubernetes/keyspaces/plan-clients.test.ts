@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { clientSettingsOf } from "@rhea/proto";
+import { LAST_APPLIED } from "../null-fields.js";
 import { KEYSPACES } from "./observed.js";
 import { KeyspaceFixture, infoOf } from "./testing/keyspace-fixture.js";
 
@@ -36,6 +37,14 @@ describe("a RheaKeyspace's client settings", () => {
     assert.deepEqual([await fixture.reconcile(), fixture.writes], ["Ready", []]);
     fixture.api.edit(KEYSPACES, "a", { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } });
     assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["released", [0, false]]);
+  });
+
+  it("keep their names if kubectl has dropped a null there", async () => {
+    const fixture = await start(1);
+    await fixture.reconcile();
+    const spec = { clientNames: null };
+    fixture.api.edit(KEYSPACES, "a", { spec, metadata: { annotations: { [LAST_APPLIED]: JSON.stringify({ spec }) } } });
+    assert.deepEqual([await fixture.reconcile(), clientSettingsOf(fixture.info?.settings)], ["NullField", SETTINGS]);
   });
 
   it("leave only the operator's CA if clientCA is invalid", async () => {

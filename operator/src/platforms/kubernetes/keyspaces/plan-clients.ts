@@ -6,6 +6,7 @@ import type { RheaKeyspaceSpec } from "../../../api/index.js";
 import { readClientCas } from "../../../certificates/index.js";
 import { defined } from "../../../defined.js";
 import { changedLimits } from "../../keyspace-settings.js";
+import { isNullField, nullMessage } from "../null-fields.js";
 import { readiness, type ObservedKeyspace, type Readiness } from "./observed.js";
 import { wantedCas } from "./plan-secrets.js";
 
@@ -16,8 +17,10 @@ const sorted = (cas: readonly Uint8Array[] = []) => cas.map((der) => Buffer.from
  */
 export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): KeyspaceChange {
   const { spec } = observed.object;
-  const { passwordLogin = false, clientNames = [] } = spec;
   const live = clientSettingsOf(info.settings);
+  // Without names, every certificate of the CA is admitted while auth is on.
+  const { passwordLogin = false, clientNames = isNullField(observed.object, "clientNames") ? live.clientNames : [] } =
+    spec;
   const given = readClientCas(spec.clientCA);
   // The issuer Secret's CAs, plus spec.clientCA if valid. If that Secret is unreadable or foreign, the live CAs stay.
   const certificates = wantedCas(observed)?.concat(typeof given === "string" ? [] : given);
@@ -30,6 +33,11 @@ export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): K
     clientNames: isDeepStrictEqual(clientNames, live.clientNames) ? undefined : { names: clientNames },
     passwordLogin: passwordLogin === live.passwordLogin ? undefined : passwordLogin,
   });
+}
+
+export function checkClientNames({ object }: ObservedKeyspace): Readiness | undefined {
+  if (!isNullField(object, "clientNames")) return undefined;
+  return readiness("NullField", nullMessage([["clientNames"]], "the keyspace keeps the names that it has"));
 }
 
 export function checkClientCa({ clientCA }: RheaKeyspaceSpec): Readiness | undefined {

@@ -31,7 +31,7 @@ import {
   type Step,
   type Readiness,
 } from "./observed.js";
-import { checkClientCa, clientChanges } from "./plan-clients.js";
+import { checkClientCa, checkClientNames, clientChanges } from "./plan-clients.js";
 import { planWhilePaused } from "./plan-paused.js";
 import { secretConflictOf, planSecrets, planRenewals, checkRevocation } from "./plan-secrets.js";
 
@@ -157,6 +157,7 @@ function planKeyspaceItself(observed: ObservedKeyspace, cluster: ObservedCluster
     planSecrets(observed, cluster) ??
     planWeight(object, info) ??
     checkClientCa(object.spec) ??
+    checkClientNames(observed) ??
     planTokenTtl(observed, cluster, info) ??
     checkRevocation(observed) ??
     excess ??

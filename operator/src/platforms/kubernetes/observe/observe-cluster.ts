@@ -6,6 +6,7 @@ import { ReconcilerState } from "../reconciler-state.js";
 import type { Requeue } from "../requeue.js";
 import { readClocks } from "../times.js";
 import { observeTeamUsers, pollClaims } from "../users/report.js";
+import { reportNulls } from "../users/held-nulls.js";
 import { objectsInForce } from "../users/spec-in-force.js";
 import { reviewSpec } from "../users/teams-edit.js";
 import { gatherObjects, liveCluster, type ClusterObjects } from "./cluster-objects.js";
@@ -16,7 +17,7 @@ import { observeSharedPd } from "./shared-pd.js";
 import { checkTemplates, reportTemplates } from "./template-check.js";
 
 interface Observation extends Pick<ReconcileContext, "reconcilerState" | "times" | "objects" | "observed" | "applied"> {
-  /** The pod settings that failed their dry run, and an edit of `spec.teams` that is not in force. */
+  /** The pod settings that failed their dry run, and the edits of the spec that are not in force. */
   readonly refused: readonly Blocked[];
 }
 
@@ -54,7 +55,7 @@ export async function observeCluster(deps: PlatformDeps, before: ClusterObjects)
   // A new connection for each scrape, because one keeps the IPs that the stores' pods had.
   const target = objects.desired.tls.isEnabled && canPollPd(deps, objects) && targetOf(deps, objects, reconcilerState);
   deps.metrics?.tenants.track(objects.identity, target === false ? undefined : () => deps.connectPd(target));
-  const refused = [...reportTemplates(templates, observed), ...review.blocked];
+  const refused = [...reportTemplates(templates, observed), ...review.blocked, ...reportNulls(object)];
   return { reconcilerState, times, objects, observed, applied: review.status, refused };
 }
 

@@ -29,6 +29,7 @@ import {
 } from "../../../api/index.js";
 import { keyOf } from "../../../kube/objects.js"; // the index would bring the Kubernetes client into `rhea`
 import type { PdView } from "../../../plan/index.js";
+import { isNullField, nullMessage } from "../null-fields.js";
 import type { Health } from "../status/kstatus.js";
 import type { Claim, RheaUserObject, TeamUser } from "./team-user.js";
 
@@ -131,6 +132,8 @@ function admit(
     return waiting("Preparing", `the operator has not seen namespace ${namespace} yet: it must be able to list them`);
   const access = wantedAccess(object.spec, namespace, teams);
   if (before !== undefined) roster.narrow(before, access);
+  // Without grants, the user could write all of its namespace's keys.
+  if (isNullField(object, "grants")) return stalled("NullField", nullMessage([["grants"]], "the user gains no access"));
   const claim: Claim = holders.has(namespace) ? { kind: "own" } : claimOf(namespace);
   const isRefused = claim.kind === "used" || claim.kind === "earlier";
   const used = isRefused ? { reason: "PrefixReserved", message: claimProblem(namespace, claim.kind) } : undefined;

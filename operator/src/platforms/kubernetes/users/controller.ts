@@ -1,6 +1,7 @@
 /** The informer and the workers of RheaUsers. */
 import { RESOURCES } from "../../../kube/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
+import { LAST_APPLIED } from "../null-fields.js";
 import { withKind, watchKind } from "../startup/with-kind.js";
 import { clusterKeyOf } from "./directory.js";
 import { USER_LABEL, reconcileUser, type UserDeps } from "./reconcile.js";
@@ -17,7 +18,10 @@ export function withUsers(
   const { namespace, shared } = options;
   const { teams } = shared;
   const { queue, informer, createWorkers } = watchKind(options, USERS, ({ kind, object, previous }) => {
-    if (kind !== "updated" || object.metadata?.generation !== previous?.metadata?.generation)
+    // Removing a null from a manifest changes only the annotation.
+    const [now, before] = [object, previous].map((each) => each?.metadata);
+    const isSameManifest = now?.annotations?.[LAST_APPLIED] === before?.annotations?.[LAST_APPLIED];
+    if (kind !== "updated" || now?.generation !== before?.generation || !isSameManifest)
       shared.notify(clusterKeyOf(object));
     return true;
   });

@@ -1,9 +1,10 @@
 /**
- * The spec by which users, RheaData and keyspaces are served. It differs from the RheaCluster's in two cases:
+ * The spec by which users, RheaData and keyspaces are served. It differs from the RheaCluster's in three cases:
  *
  * - In the Plan and Paused modes, it is the last spec of mode Reconcile, without the access that was taken away since.
  * - Its `teams` are those of `status.appliedSpec`, which teams-edit.ts decides. So an edit is recorded before it acts,
  *   and all controllers, including the next operator's, see the same settings.
+ * - Where a null in the manifest would widen access or delete backups, the earlier settings stay (held-nulls.ts).
  */
 import { isDeepStrictEqual } from "node:util";
 import { narrowSpec, type RheaClusterSpec, type TeamsSpec } from "../../../api/index.js";
@@ -11,6 +12,7 @@ import { defined } from "../../../defined.js";
 import { modeNow } from "../../../plan/index.js";
 import type { PlatformDeps, RheaClusterObject } from "../deps.js";
 import { gatherObjects, type ClusterObjects } from "../observe/cluster-objects.js";
+import { withoutNulls } from "./held-nulls.js";
 
 /** Empty if it is damaged. Until this release has reconciled the cluster in mode Reconcile, it has only `teams`. */
 function recordOf({ status }: RheaClusterObject): Partial<RheaClusterSpec> {
@@ -30,8 +32,12 @@ export function withTeams({ teams: _replaced, ...spec }: RheaClusterSpec, teams?
   return { ...spec, ...defined({ teams }) };
 }
 
+export function wantedSpecOf(object: RheaClusterObject): RheaClusterSpec {
+  return withoutNulls(object, recordOf(object));
+}
+
 export function specInForce({ object, desired }: ClusterObjects, wallMs: number): RheaClusterSpec {
-  const { spec } = object;
+  const spec = wantedSpecOf(object);
   const applied = appliedSpecOf(object);
   if (applied === undefined) return withTeams(spec, recordOf(object).teams ?? spec.teams);
   // The first `teams` take nothing away.

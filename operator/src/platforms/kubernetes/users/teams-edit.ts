@@ -22,7 +22,7 @@ import { defined } from "../../../defined.js";
 import { modeNow, type Blocked } from "../../../plan/index.js";
 import type { ClusterObjects } from "../observe/cluster-objects.js";
 import type { TeamDirectory } from "./directory.js";
-import { appliedSpecOf, specInForce, withTeams } from "./spec-in-force.js";
+import { appliedSpecOf, specInForce, wantedSpecOf, withTeams } from "./spec-in-force.js";
 import type { TeamUser } from "./team-user.js";
 
 const CONFIRM_ANNOTATION = "rheakv.io/confirm-teams";
@@ -43,7 +43,7 @@ export function reviewSpec(directory: Directory | undefined, objects: ClusterObj
   const mode = modeNow(desired, wallMs);
   const isApplied = mode === "Reconcile" || appliedSpecOf(object) !== undefined;
   const { mode: _mode, pause: _pause, ...inForce } = specInForce(objects, wallMs);
-  const { teams: wanted } = object.spec;
+  const { teams: wanted } = wantedSpecOf(object);
   const { appliedGeneration = desired.generation, edit: reported } = object.status?.teams ?? {};
   const record = (teams: TeamsSpec | undefined, status: TeamsStatus) => ({
     appliedSpec: JSON.stringify(isApplied ? withTeams(inForce, teams) : { teams }),

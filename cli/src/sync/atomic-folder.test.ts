@@ -147,6 +147,7 @@ describe("an atomic folder", () => {
         const stats = fs.statSync(at("files", path));
         assert.ok(stats.isFile() || stats.isDirectory(), path);
       }
+      assert.equal(fs.readdirSync(at("files/..rhea")).length, 4, "a generation, its list, the next one and the lock");
     } finally {
       folder.close();
     }

@@ -18,7 +18,7 @@ export function lockFolder(folder: string, file: string): Disposable {
   accessSync(file, constants.W_OK);
   const database = new DatabaseSync(file, { timeout: WAIT_MS });
   try {
-    database.exec("PRAGMA journal_mode = OFF; BEGIN EXCLUSIVE");
+    database.exec("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
     return database;
   } catch (cause) {
     database.close();

@@ -91,6 +91,7 @@ describe("users of a cluster", function () {
       () => cy.deleteRange({ all: true }),
       () => cy.deleteRange("own/", "shown0"),
       () => cy.deleteAll([...keys, "secret/1"]),
+      () => cy.purgeHistory([...keys, "shown/1"]),
       () => cy.deleteAll([...keys, ...many, "shown/1"]),
     ]) {
       const error = (await deletion().catch((thrown: unknown) => thrown)) as RheaError;

@@ -145,6 +145,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     scheduler: env.scheduler,
     cluster,
     options: resolved,
+    mayBeUser: env.mayBeUser,
     openSnapshots: new Set(),
   };
   const singleKey = createSingleKeyCalls(ctx);
@@ -156,7 +157,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...locks.calls,
     ...timestamps.calls,
     ...singleKey,
-    ...createMultiKeyCalls(ctx, env),
+    ...createMultiKeyCalls(ctx),
     ...createScanCalls(ctx, env),
     ...createScanPageCalls(ctx),
     ...createSnapshotCalls(ctx),

@@ -32,6 +32,8 @@ export interface CallContext {
   readonly scheduler: Scheduler;
   readonly cluster: KnownCluster;
   readonly options: ClientOptions;
+  /** Whether grants may limit the caller. */
+  readonly mayBeUser?: boolean | undefined;
   /** Closed with the client, because their timers would keep the process alive. */
   readonly openSnapshots: Set<{ close(): Promise<void> }>;
 }

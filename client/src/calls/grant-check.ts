@@ -3,20 +3,21 @@
  * parts are gone. A store therefore checks the whole deletion first.
  */
 import { RheaError } from "@rhea/common";
-import { CommandKind, LIMITS } from "@rhea/proto";
+import { LIMITS, type CommandKind } from "@rhea/proto";
 import { timeoutOf } from "../options.js";
 import { EARLIER_MS, send, setCommand, type CallContext, type CommandBody, type StepOptions } from "./call-context.js";
 import type { Piece } from "./fan-out.js";
+import { writeList, type EntryPiece } from "./list-write.js";
 import { WriteRecord } from "./partial-write.js";
 
 /** Even with the longest keys, so many fill only half of a command. */
 const KEYS_PER_CHECK = Math.floor(LIMITS.commandBytes / 2 / LIMITS.keyBytes);
 
-/** Commands that together delete these keys. */
-export function* deletionsOf(pieces: readonly Piece[]): Generator<CommandBody> {
+/** Commands that together have these keys. */
+function* commandsOf(kind: CommandKind, pieces: readonly Piece[]): Generator<CommandBody> {
   for (let at = 0; at < pieces.length; at += KEYS_PER_CHECK) {
     const entries = pieces.slice(at, at + KEYS_PER_CHECK).map(({ start }) => ({ key: Buffer.from(start, "latin1") }));
-    yield { kind: CommandKind.CMD_DELETE_LIST, entries };
+    yield { kind, entries };
   }
 }
 
@@ -35,7 +36,7 @@ export async function requireGrants(
     const usedMs = ctx.clock.monotonicMs() - startMs;
     return { timeoutMs: Math.max(1, Math.floor(timeoutMs - usedMs)), [EARLIER_MS]: usedMs };
   };
-  const check = { name, routeKey: pieces[0]?.start ?? "", isGrantCheck: true, isReadOnly: true, isStale: true };
+  const check = { name, routeKey: pieces[0]?.start ?? "", isGrantCheck: true, isReadOnly: true };
   try {
     for (const command of commands)
       await send(
@@ -47,4 +48,17 @@ export async function requireGrants(
     new WriteRecord(name).end([{ regionId: 0, pieces, maybeApplied: false, error: RheaError.from(thrown) }]);
   }
   return { ...options, ...remaining() };
+}
+
+/** As `writeList`, for a kind that destroys data. */
+export async function deleteList(
+  ctx: CallContext,
+  pieces: readonly EntryPiece[],
+  call: { readonly name: string; readonly kind: CommandKind },
+  options: StepOptions | undefined,
+): Promise<void> {
+  if (ctx.mayBeUser !== true || pieces.length < 2) return writeList(ctx, pieces, call, options);
+  const rest = await requireGrants(ctx, { name: call.name, pieces, commands: commandsOf(call.kind, pieces) }, options);
+  // Without a timeout for the call, each batch gets the client's.
+  await writeList(ctx, pieces, call, options?.timeoutMs === undefined ? options : rest);
 }

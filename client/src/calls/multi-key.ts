@@ -5,13 +5,12 @@
  */
 import { RheaError } from "@rhea/common";
 import { CommandKind, type KeyValueInit, type KvResult } from "@rhea/proto";
-import type { ClientEnvironment } from "../environment.js";
 import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
 import { clearsTtl, ttlOf, type CallOptions, type ConsistentReadOptions, type WriteOptions } from "../options.js";
 import { readRows } from "../snapshots/read-rows.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
 import { type CommandBody, commandResult, type CallContext } from "./call-context.js";
-import { deletionsOf, requireGrants } from "./grant-check.js";
+import { deleteList, requireGrants } from "./grant-check.js";
 import { writeList, type EntryPiece } from "./list-write.js";
 import { sendAtomic } from "./atomic-command.js";
 import { WriteRecord } from "./partial-write.js";
@@ -147,7 +146,7 @@ function toComparison(entry: CompareAndPutEntry, index: number): EntryPiece {
   return toPiece({ key: encodeKey(key), expect: expected, ...change }, index);
 }
 
-export function createMultiKeyCalls(ctx: CallContext, { mayBeUser = false }: ClientEnvironment): MultiKeyCalls {
+export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
   return {
     async multiGet(keys, options) {
       const { rows } = await readRows(ctx, keys.map(encodeKey), options);
@@ -166,16 +165,14 @@ export function createMultiKeyCalls(ctx: CallContext, { mayBeUser = false }: Cli
     },
     async deleteAll(keys, options) {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
-      if (!mayBeUser || pieces.length < 2) return writeList(ctx, pieces, DELETE_ALL, options);
-      const rest = await requireGrants(ctx, { name: "deleteAll", pieces, commands: deletionsOf(pieces) }, options);
-      // Without a timeout for the call, each batch gets the client's.
-      await writeList(ctx, pieces, DELETE_ALL, options?.timeoutMs === undefined ? options : rest);
+      await deleteList(ctx, pieces, DELETE_ALL, options);
     },
     async deleteRange(first: Key | RangeToDelete, second?: Key | CallOptions, third?: CallOptions) {
       const deletion = rangeDeletion(first, second, third);
       const pieces = [encodeRange(deletion)];
       const whole = { name: "deleteRange", pieces, commands: [DELETE_RANGE.command(pieces)] };
-      await writeInParts(ctx, pieces, DELETE_RANGE, mayBeUser ? await requireGrants(ctx, whole, deletion) : deletion);
+      const options = ctx.mayBeUser === true ? await requireGrants(ctx, whole, deletion) : deletion;
+      await writeInParts(ctx, pieces, DELETE_RANGE, options);
     },
     async compareAndPutAll(entries, options) {
       const pieces = entries.map(toComparison);

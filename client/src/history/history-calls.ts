@@ -2,7 +2,7 @@
 import { toLatin1 } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
-import { writeList } from "../calls/list-write.js";
+import { deleteList } from "../calls/grant-check.js";
 import { encodeKey, type Key } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { readAt, readVersions, scanAt, scanVersions } from "./read-history.js";
@@ -46,7 +46,7 @@ export function createHistoryCalls(ctx: CallContext): HistoryCalls {
         const key = encodeKey(name);
         return { index, start: toLatin1(key), entry: { key }, ttlMs: undefined };
       });
-      await writeList(ctx, pieces, { name: "purgeHistory", kind: CommandKind.CMD_PURGE_HISTORY }, options);
+      await deleteList(ctx, pieces, { name: "purgeHistory", kind: CommandKind.CMD_PURGE_HISTORY }, options);
     },
   };
 }

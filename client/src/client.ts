@@ -138,16 +138,9 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const onStores = (): void => cached.save(router.addresses().values());
   const router: Router = new Router({ clock: env.clock, scheduler: env.scheduler, sources, onStores });
   const sender = new Sender(resolved, env, router, cluster);
-  const ctx: CallContext = {
-    sender,
-    router,
-    clock: env.clock,
-    scheduler: env.scheduler,
-    cluster,
-    options: resolved,
-    mayBeUser: env.mayBeUser,
-    openSnapshots: new Set(),
-  };
+  const { clock, scheduler, mayBeUser } = env;
+  const shared = { sender, router, clock, scheduler, cluster, mayBeUser };
+  const ctx: CallContext = { ...shared, options: resolved, openSnapshots: new Set() };
   const singleKey = createSingleKeyCalls(ctx);
   const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
   const retrying = createRetryDependencies(ctx, env);

@@ -80,6 +80,56 @@ describe("rheactl history and rollback", function () {
     assert.match(text, restore);
   });
 
+  it("read one version, and show the lines in which two differ", async () => {
+    await keep("files");
+    const flags = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`flag${at}`, { on: true }]));
+    for (const state of ["first", "second", "third"])
+      await root.put("billing/files/f", JSON.stringify({ ...flags, checkout: { state } }));
+    const first = (await root.history("billing/files/f"))[2]!.version!;
+    assert.match((await team(`get billing/files/f --version ${first}`)).text, /"first"\}\}\n$/);
+    const changed = (from: string, to: string) =>
+      new RegExp(`@ in checkout\n +- +"state": "${from}"\n +\\+ +"state": "${to}"`);
+    assert.match((await team("diff billing/files/f")).text, changed("second", "third"));
+    assert.match((await team(`diff billing/files/f --from ${first}`)).text, changed("first", "third"));
+    assert.match((await team("rollback billing/files/f --dry-run")).text, changed("third", "second"));
+    assert.deepEqual(await team(`diff billing/files/f --from ${first} --to ${first} --exit-code`), {
+      code: 0,
+      text: "",
+    });
+    assert.match((await team("get billing/files/f --version v1-0")).text, /HISTORY_UNAVAILABLE.*no version "v1-0"/);
+    assert.match((await team("diff billing/files/f --delete")).text, /INVALID_ARGUMENT/);
+  });
+
+  it("hide values from Secrets, also once git has dropped the key", async () => {
+    const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "db" }, stringData: { password: "hunter2" } };
+    const spec = { clusterName: "demo", prefix: "billing/db/", history: {}, sources: [{ secretRef: { name: "db" } }] };
+    const data = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaData", metadata: { name: "db" }, spec };
+    await apply(`${JSON.stringify(secret)}\n---\n${JSON.stringify(data)}`);
+    for (const change of [() => root.put("billing/db/password", "other"), () => keep("db", { data: { a: "1" } })]) {
+      await change();
+      const versions = await root.history("billing/db/password");
+      const back = `rollback billing/db/password --dry-run --to ${versions.at(-1)!.version!}`;
+      for (const line of [back, `${back} -o json`, `diff billing/db/password --from ${versions.at(-1)!.version!}`]) {
+        const { text } = await team(line);
+        assert.match(text, /hidden/);
+        assert.doesNotMatch(text, /hunter2/);
+      }
+    }
+  });
+
+  it("say in a dry run that a rule or git would refuse the rollback", async () => {
+    await keep("ruled", { data: { fixed: "1" } });
+    for (const text of ["1000", "10"]) await root.put("billing/ruled/percent", text);
+    const values = [{ keys: "percent", schema: { type: "integer", maximum: 100 } }];
+    await keep("ruled", { data: { fixed: "2" }, driftPolicy: "Reject", values });
+    const [ruled, fixed] = await Promise.all(
+      ["percent", "fixed"].map((key) => team(`rollback billing/ruled/${key} --dry-run`)),
+    );
+    assert.match(ruled!.text, /\+ billing\/ruled\/percent: 1000\n[^]*POLICY_VIOLATION.*by rule "percent"/);
+    assert.match(fixed!.text, /POLICY_VIOLATION.*driftPolicy: Reject/);
+    assert.notEqual(ruled!.code, 0);
+  });
+
   it("leave the keys that git declares out of a prefix's rollback", async () => {
     await keep("mixed", { data: { declared: "bad" } });
     await root.put("billing/mixed/own", "good");

@@ -187,6 +187,13 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--stale", "allow a stale read from any replica, even without a quorum")
     .option("--with-version", "print the version on a line before the value")
     .addOption(atOption("its value").conflicts(["stale", "withVersion"]))
+    .addOption(
+      new Option("--version <version>", "its value in this version, as history lists it").conflicts([
+        "stale",
+        "withVersion",
+        "at",
+      ]),
+    )
     .action(run(get));
   program
     .command("del [keys...]")

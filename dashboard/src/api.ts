@@ -297,7 +297,13 @@ export interface KeyPage {
   /**
    * `owners` has the key's RheaData, or else the users with a write grant for it. Only administrators can see grants.
    */
-  readonly rows: readonly { key: string; ttlMs: number | undefined; owners: readonly string[] }[];
+  readonly rows: readonly {
+    key: string;
+    ttlMs: number | undefined;
+    owners: readonly string[];
+    /** Of a deleted key. */
+    deletion?: Pick<VersionRow, "change" | "atMs" | "author">;
+  }[];
   /** The first keys of the neighbouring pages. */
   readonly previous: string | undefined;
   readonly next: string | undefined;
@@ -322,11 +328,22 @@ export interface VersionRow {
   readonly atMs: number | undefined;
   /** Undefined unless it is a put whose value is still kept. */
   readonly preview: string | undefined;
+  /** Why a put has no value. */
+  readonly loss: string | undefined;
+  /** With which the value was written. */
+  readonly ttlMs: number | undefined;
+}
+
+export interface DifferenceLine {
+  /** `@` names the place of the lines that follow. */
+  readonly sign: "+" | "-" | " " | "@";
+  readonly text: string;
+  /** The bounds of the part of `text` that differs from its counterpart. */
+  readonly changed?: readonly [start: number, end: number];
 }
 
 export interface Difference {
-  /** Each begins with `+`, `-` or a space, or with `@` where lines were skipped. */
-  readonly lines: readonly string[];
+  readonly lines: readonly DifferenceLine[];
   /** Why there are no lines, or not all. */
   readonly note?: string;
 }
@@ -337,6 +354,8 @@ export interface KeyHistory {
   readonly rows: readonly VersionRow[];
   /** Absent with fewer than two versions. `from` and `to` are IDs of rows. */
   readonly comparison?: Difference & { readonly from: string; readonly to: string };
+  /** Return the key to the version `from`, if that has a value and is not the newest. */
+  readonly commands: readonly Command[];
 }
 
 export interface Change {

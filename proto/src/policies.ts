@@ -72,6 +72,8 @@ export interface PolicyCalls {
    * the prefix.
    */
   has(policy: KeyPolicyInit, options?: CallOptions): Promise<boolean>;
+  /** The policies that apply to each key, for previews. A key that the caller may not read has none. */
+  of(keys: readonly Uint8Array[], options?: CallOptions): Promise<KeyPolicy[][]>;
   /** In force when it resolves. Needs write grants for the prefix and for the policy's {@link inventoryKey}. */
   set(policy: KeyPolicyInit, options?: CallOptions): Promise<void>;
   /**

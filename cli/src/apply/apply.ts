@@ -26,12 +26,13 @@ import { ExitStatus } from "../command-line.js";
 import { printText, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
 import { jsonBytes } from "../output.js";
+import { changeLines } from "../preview/change-lines.js";
 import { openStore, type StoreOptions } from "./stores.js";
 
 /** Bounds the check of existing keys to 100,000 of them, 160 MiB, or four seconds of work. */
 const AUDIT_STEPS = 20;
 
-interface Options extends StoreOptions {
+export interface Options extends StoreOptions {
   readonly file: readonly string[];
   readonly recursive?: boolean;
   readonly delete?: boolean;
@@ -165,11 +166,12 @@ function describeRefusal({ name }: DataDocument, { reason, message }: Refusal): 
 }
 
 function diffLines({ key, action, before, after }: Change): string[] {
-  const name = keyText(Buffer.from(key));
-  if (action === "adopt" || action === "release") return [`  ${name} (${action})`];
-  const line = (sign: string, value: Buffer | undefined) =>
-    `${sign} ${name}${value === undefined ? " (value hidden)" : `: ${keyText(value)}`}`;
-  return [...(action === "create" ? [] : [line("-", before)]), ...(action === "delete" ? [] : [line("+", after)])];
+  if (action === "adopt" || action === "release") return [`  ${keyText(Buffer.from(key))} (${action})`];
+  return changeLines({
+    key: Buffer.from(key),
+    before: action === "create" ? undefined : (before ?? "hidden"),
+    after: action === "delete" ? undefined : (after ?? "hidden"),
+  });
 }
 
 function recordOf(

@@ -141,8 +141,20 @@ export async function execute(
 export async function get(
   context: CommandContext,
   key: string,
-  options: BytesOptions & { readonly stale?: boolean; readonly withVersion?: boolean; readonly at?: string },
+  options: BytesOptions & {
+    readonly stale?: boolean;
+    readonly withVersion?: boolean;
+    readonly at?: string;
+    readonly version?: string;
+  },
 ): Promise<void> {
+  if (options.version !== undefined)
+    return printValue(
+      context,
+      key,
+      await (await import("../history/versions.js")).valueAt(context, key, options.version),
+      options,
+    );
   if (options.at !== undefined) return getAt(context, key, options.at, options);
   const client = await context.client();
   const mode = { readOnlySafe: options.stale !== true };

@@ -1,4 +1,5 @@
 /** `rheactl history`: lists the versions of a key or a prefix, or purges them. */
+import { isUtf8 } from "node:buffer";
 import type { KeyVersion, KeyVersions, RheaClient } from "@rhea/client";
 import { RheaError, keyText } from "@rhea/common";
 import { print, printText, requireConfirmation, type CommandContext } from "../commands/context.js";
@@ -37,32 +38,44 @@ const isPurged = ({ change, value }: KeyVersion): boolean => change === "put" &&
 function valueCell(version: KeyVersion, isBase64: boolean): string {
   const { value } = version;
   if (value === undefined) return isPurged(version) ? "(not kept)" : "";
-  const text = isBase64 ? value.toString("base64") : keyText(value);
+  // No character has over four bytes. A slice of the whole text would keep all of it in memory.
+  const start = value.subarray(0, 4 * SHOWN_CHARACTERS + 4);
+  const whole = start.length < value.length && isUtf8(value) ? Buffer.from(start.toString()) : start;
+  const text = isBase64 ? start.toString("base64") : keyText(whole);
   return text.length <= SHOWN_CHARACTERS ? text : `${text.slice(0, SHOWN_CHARACTERS)}... (${value.length} bytes)`;
+}
+
+function rowOf(version: KeyVersion, key: Buffer | undefined, isBase64: boolean): string[] {
+  const { change, ttlMs } = version;
+  return [
+    version.version ?? "-",
+    version.time?.toISOString() ?? "not recorded",
+    version.author ?? "-",
+    ttlMs === undefined ? change : `${change}, TTL ${ttlMs}ms`,
+    ...(key === undefined ? [] : [keyText(key)]),
+    valueCell(version, isBase64),
+  ];
+}
+
+function recordOf({ value, ...rest }: KeyVersion, key: Buffer, isBase64: boolean): object {
+  const time = rest.time?.toISOString();
+  return { ...jsonBytes("key", key, false), ...rest, time, ...(value && jsonBytes("value", value, isBase64)) };
 }
 
 async function list(context: CommandContext, subject: Subject, { since, base64 = false }: Flags): Promise<void> {
   const sinceMs = since === undefined ? 0 : pastTime(since, "--since").getTime();
-  const timeOf = ({ time }: KeyVersion): number => time?.getTime() ?? 0;
-  const changes: (KeyVersion & { readonly key: Buffer })[] = [];
-  for await (const { key, versions } of historiesOf(await context.client(), subject))
-    changes.push(...versions.filter((version) => timeOf(version) >= sinceMs).map((version) => ({ key, ...version })));
   const hasKeys = subject.key === undefined;
-  if (hasKeys) changes.sort((a, b) => timeOf(b) - timeOf(a));
-  const records = changes.map(({ key, value, ...rest }) => ({
-    ...jsonBytes("key", key, false),
-    ...rest,
-    time: rest.time?.toISOString(),
-    ...(value && jsonBytes("value", value, base64)),
-  }));
-  const rows = changes.map((each) => [
-    each.version ?? "-",
-    each.time?.toISOString() ?? "not recorded",
-    each.author ?? "-",
-    each.ttlMs === undefined ? each.change : `${each.change}, TTL ${each.ttlMs}ms`,
-    ...(hasKeys ? [keyText(each.key)] : []),
-    valueCell(each, base64),
-  ]);
+  // Only what will be printed is kept.
+  const changes: { readonly timeMs: number; readonly row: string[]; readonly record: object | undefined }[] = [];
+  for await (const { key, versions } of historiesOf(await context.client(), subject))
+    for (const version of versions) {
+      const timeMs = version.time?.getTime() ?? 0;
+      if (timeMs < sinceMs) continue;
+      const record = context.output === "table" ? undefined : recordOf(version, key, base64);
+      changes.push({ timeMs, row: rowOf(version, hasKeys ? key : undefined, base64), record });
+    }
+  if (hasKeys) changes.sort((a, b) => b.timeMs - a.timeMs);
+  const [records, rows] = [changes.map(({ record }) => record), changes.map(({ row }) => row)];
   await print(context, records, ["VERSION", "TIME", "BY", "CHANGE", ...(hasKeys ? ["KEY"] : []), "VALUE"], rows);
 }
 

@@ -1,10 +1,13 @@
 /** `rheactl rollback`: shows how a key or a prefix differs from an earlier state, asks, and returns to it. */
 import type { RheaClient, Rollback, RollbackChange } from "@rhea/client";
-import { RheaError, keyText, shellLine } from "@rhea/common";
+import { RheaError, shellLine } from "@rhea/common";
 import { dataOwners } from "@rhea/resources/data";
 import { printText, requireConfirmation, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
-import { jsonBytes, write } from "../output.js";
+import { write } from "../output.js";
+import { changeLines, changeRecord, type ShownChange } from "../preview/change-lines.js";
+import { policyRefusal } from "../preview/refusals.js";
+import { withoutSecrets } from "../preview/secrets.js";
 import { pastTime, subjectOf, type Subject } from "./arguments.js";
 
 interface Flags {
@@ -15,8 +18,6 @@ interface Flags {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 }
-
-const SHOWN_BYTES = 2_048;
 
 function timeOf({ at, before }: Flags): Date | undefined {
   if (before !== undefined) return new Date(pastTime(before, "--before").getTime() - 1);
@@ -45,14 +46,9 @@ function withRestoreAdvice(thrown: unknown, { key, prefix }: Subject, at: Date |
   return new RheaError(cause.code, `${cause.message}. ${advice}`, { cause });
 }
 
-function diffOf({ key, before, after, ttlMs }: RollbackChange): string {
-  const line = (sign: string, value: Buffer | undefined, note = ""): string => {
-    if (value === undefined) return "";
-    const rest = value.length > SHOWN_BYTES ? `... (${value.length} bytes)` : "";
-    return `${sign} ${keyText(key)}: ${keyText(value.subarray(0, SHOWN_BYTES))}${rest}${note}\n`;
-  };
-  const withoutTtl = before && after?.equals(before) ? " (no longer expires)" : "";
-  return line("-", before) + line("+", after, ttlMs === undefined ? withoutTtl : ` (expires in ${ttlMs}ms)`);
+function shownChange({ key, before, after, ttlMs }: RollbackChange): ShownChange {
+  const withoutTtl = before && after?.equals(before) ? "no longer expires" : undefined;
+  return { key, before, after, note: ttlMs === undefined ? withoutTtl : `expires in ${ttlMs}ms` };
 }
 
 /** Git decides the values of declared keys, so only a rollback that names such a key writes it. */
@@ -89,16 +85,17 @@ export async function rollback(context: CommandContext, key: string | undefined,
   const what = `${length} ${length === 1 ? "key" : "keys"}${at === undefined ? "" : ` to ${at.toISOString()}`}`;
   const [isApplied, { stdout, stderr }] = [length > 0 && flags.dryRun !== true, context.cli];
   const isAsking = isApplied && flags.yes !== true;
+  const [shown, refusal] = await Promise.all([
+    withoutSecrets(client, plan.changes.map(shownChange)),
+    policyRefusal(client, plan.changes),
+  ]);
+  const preview = shown.flatMap(changeLines).map((line) => `${line}\n`);
   if (context.output === "table" || isAsking)
-    await write(context.output === "table" ? stdout : stderr, plan.changes.map(diffOf).join(""));
+    await write(context.output === "table" ? stdout : stderr, preview.join(""));
+  if (refusal !== undefined) throw refusal;
   if (isAsking) await requireConfirmation(context.cli, `Type yes to roll back ${what}: `, "yes");
   if (isApplied) await plan.commit().catch(advise);
-  const changes = plan.changes.map((change) => ({
-    ...jsonBytes("key", change.key, false),
-    ...(change.before && jsonBytes("before", change.before, false)),
-    ...(change.after && jsonBytes("after", change.after, false)),
-    ttlMs: change.ttlMs,
-  }));
+  const changes = shown.map((change, index) => ({ ...changeRecord(change), ttlMs: plan.changes[index]?.ttlMs }));
   const summary =
     length === 0
       ? `nothing${whole.changes.length > 0 ? " else" : ""} differs from that state`

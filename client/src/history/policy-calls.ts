@@ -1,5 +1,5 @@
 /** The calls with which a RheaData's applier sets its policy, and a restore or a promotion brings policies back. */
-import { EMPTY_BYTES, fromLatin1, subtractRanges, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, subtractRanges, toLatin1 } from "@rhea/common";
 import {
   CommandKind,
   LostInterval,
@@ -58,9 +58,36 @@ async function hasPolicy(ctx: CallContext, policy: KeyPolicyInit, options?: Call
   return parts.every(isWanted) && subtractRanges(range, parts.map(rangeOf)).length === 0;
 }
 
+/** Reads each region's policies between its first and last key at once, unless the caller's grants end between them. */
+async function policiesOf(ctx: CallContext, keys: readonly string[], options?: CallOptions): Promise<PolicyPart[]> {
+  const parts: PolicyPart[] = [];
+  const work: FanOutWork<Range> = {
+    name: "readPolicy",
+    read: (part) => ({ kind: ReadKind.READ_POLICY, ...boundsOf(part) }),
+    onResponse: (_, result) => void parts.push(...PolicyParts.decode(readResult(result).value ?? EMPTY_BYTES).parts),
+  };
+  const [start, last] = [keys[0], keys.at(-1)];
+  if (start === undefined || last === undefined) return [];
+  try {
+    await inRegions(ctx, { start, end: `${last}\0` }, work, options);
+    return parts;
+  } catch (error) {
+    if (RheaError.from(error).code !== "PERMISSION_DENIED") throw error;
+    if (keys.length === 1) return [];
+    const halves = [keys.slice(0, keys.length >> 1), keys.slice(keys.length >> 1)];
+    return (await Promise.all(halves.map((half) => policiesOf(ctx, half, options)))).flat();
+  }
+}
+
 export function createPolicyCalls(ctx: CallContext): PolicyCalls {
   return {
     has: (policy, options) => hasPolicy(ctx, policy, options),
+    async of(keys, options) {
+      const names = keys.map((key) => toLatin1(key));
+      const parts = await policiesOf(ctx, names.toSorted(), options);
+      const covers = (name: string, { start, end }: Range): boolean => isInRange(name, start, end);
+      return names.map((name) => parts.flatMap((part) => (covers(name, rangeOf(part)) ? (part.policy ?? []) : [])));
+    },
     async set(policy, options) {
       const work = commandWork("setPolicy", CommandKind.CMD_SET_POLICY, toBytes(KeyPolicy, policy));
       await inRegions(ctx, encodeRange({ prefix: policy.prefix }), work, options);

@@ -82,7 +82,7 @@ export function createRoutes(
       );
     },
     value: async (query, signal) => valueView({ client: await client(), query, signal, command }),
-    history: async (query, signal) => historyView(await client(), query, signal),
+    history: async (query, signal) => historyView({ client: await client(), query, signal, command }),
   };
   return { routes, status: () => statusView(monitor, options.name, command) };
 }

@@ -6,7 +6,7 @@
 export { declarationOf } from "./declaration.js";
 export { DataConnections, type StoreAddress } from "./connections.js";
 export { nativeStore } from "./native-store.js";
-export { dataObjectsAt, dataOwners, managerIn } from "./owners.js";
+export { dataObjectsAt, dataOwners, managerIn, mayHoldSecrets } from "./owners.js";
 export { describePlan, type Change, type DataPlan, type DesiredData } from "./plan.js";
 export { CLI_MANAGER, recordPrefixOf, type DataRef } from "./records.js";
 export type { Refusal } from "./refusal.js";

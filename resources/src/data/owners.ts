@@ -5,7 +5,15 @@
 import type { RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RECORD_PREFIX, inventoryKey } from "@rhea/proto";
-import { claimPath, decodeClaims, decodeInventory, type Claim, type DataRef } from "./records.js";
+import {
+  APPLIER_NAME_START,
+  claimPath,
+  decodeClaims,
+  decodeInventory,
+  type Claim,
+  type DataRef,
+  type Inventory,
+} from "./records.js";
 import type { DataStore } from "./store.js";
 
 /** The caller has no grant for the record, its key would be too long, or something else was written there. */
@@ -18,6 +26,38 @@ export async function dataOwners(
   client: Pick<RheaClient, "get">,
   keys: readonly string[],
 ): Promise<(string | undefined)[]> {
+  return (await claimsOn(client, keys)).map((claim) => claim?.name);
+}
+
+/**
+ * Whether each key's values may be from a Secret: its owner says so, or it has no owner that the client can see, and a
+ * RheaData has written one of its versions.
+ */
+export async function mayHoldSecrets(
+  client: Pick<RheaClient, "get" | "history">,
+  keys: readonly string[],
+): Promise<boolean[]> {
+  const unless = (codes: readonly string[]) => (error: unknown) => {
+    if (!codes.includes(RheaError.from(error).code)) throw error;
+    return undefined;
+  };
+  const inventories = new Map<string, Promise<Inventory | undefined>>();
+  const read = async (record: string) => decodeInventory(record, await client.get(record));
+  const decide = async (claim: Claim | undefined, at: number): Promise<boolean> => {
+    const key = keys[at] ?? "";
+    if (claim === undefined) {
+      const versions = await client.history(key).catch(unless(["HISTORY_UNAVAILABLE"]));
+      return versions?.some(({ author }) => author?.startsWith(APPLIER_NAME_START)) ?? false;
+    }
+    const inventory = await inventories.getOrInsertComputed(inventoryKey(claim), (id) =>
+      read(id).catch(unless(NO_RECORD)),
+    );
+    return inventory?.secretKeys.includes(key.slice(claim.prefix.length)) ?? true;
+  };
+  return Promise.all((await claimsOn(client, keys)).map(decide));
+}
+
+async function claimsOn(client: Pick<RheaClient, "get">, keys: readonly string[]): Promise<(Claim | undefined)[]> {
   const paths = keys.map(claimPath);
   const reads = [...new Set(paths.map(({ record }) => record))].map(
     async (record): Promise<[string, readonly Claim[]]> => {
@@ -30,7 +70,7 @@ export async function dataOwners(
     },
   );
   const claims = new Map(await Promise.all(reads));
-  return paths.map(({ record, leaf }) => claims.get(record)?.find((claim) => claim.keys.includes(leaf))?.name);
+  return paths.map(({ record, leaf }) => claims.get(record)?.find((claim) => claim.keys.includes(leaf)));
 }
 
 /** The names of the RheaData objects that may have, or have pruned, keys with this prefix. */

@@ -11,7 +11,7 @@ import { managerIn } from "./owners.js";
 import { keysInvolved, planData, policyIntent } from "./plan.js";
 import type { Applier, DataPlan, DesiredData, PlanInput } from "./plan.js";
 import { NO_POLICY, describePolicyChanges, type Policy } from "./policy.js";
-import { decodeInventory } from "./records.js";
+import { APPLIER_NAME_START, decodeInventory } from "./records.js";
 import { refusal, type Refusal } from "./refusal.js";
 import { RuleChecker } from "./rule-checker.js";
 import type { DataStore, Transaction } from "./store.js";
@@ -140,7 +140,7 @@ async function findPolicyChanges(
 function commit({ store }: SyncOptions, { applier, desired }: PlanInput, transaction: Transaction): Promise<boolean> {
   const name = applier.namespace === undefined ? applier.name : `${applier.namespace}/${applier.name}`;
   const generation = desired.kind === "apply" && desired.generation > 0 ? `, generation ${desired.generation}` : "";
-  return store.commit({ ...transaction, applier: `RheaData ${name}${generation}` });
+  return store.commit({ ...transaction, applier: APPLIER_NAME_START + name + generation });
 }
 
 async function setPolicy({ store, applier }: SyncOptions, policy: Policy): Promise<Refusal | undefined> {

@@ -87,7 +87,7 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
       return hasRange(readable, read);
     case ReadKind.READ_POLICY:
       // A policy names keys of its whole prefix.
-      return hasRange(readable, read) && hasKey(readable, Buffer.from(read.policyId));
+      return hasRange(readable, read) && (read.policyId === "" || hasKey(readable, Buffer.from(read.policyId)));
     case ReadKind.READ_SNAPSHOT:
       // It returns no keys. Pins belong to their user, and each part of a cut is checked as a read.
       return true;

@@ -4,7 +4,7 @@
  */
 import type { RheaClient, User } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import type { KeyDetail, KeyPage } from "../../api.js";
+import type { Command, KeyDetail, KeyPage } from "../../api.js";
 import type { CommandBuilder } from "../commands.js";
 import { escapeKey, isPrintable, parseKey } from "../key-text.js";
 import type { DashboardOptions } from "../options.js";
@@ -14,7 +14,7 @@ const PAGE_SIZE = 50;
 const MAX_SEARCHED_KEYS = 5_000;
 const MAX_VALUE_BYTES = 64 << 10;
 
-interface KeyRequest {
+export interface KeyRequest {
   readonly client: RheaClient;
   readonly query: URLSearchParams;
   readonly signal: AbortSignal;
@@ -28,8 +28,13 @@ function ownersOf(key: Buffer, users: readonly User[], dataOwner: string | undef
     .map(({ name }) => name);
 }
 
+interface FoundKey extends Pick<KeyPage["rows"][number], "deletion"> {
+  readonly key: Buffer;
+  readonly ttlMs?: number | undefined;
+}
+
 interface Found {
-  readonly entries: readonly { readonly key: Buffer; readonly ttlMs?: number | undefined }[];
+  readonly entries: readonly FoundKey[];
   readonly previous?: Buffer | undefined;
   readonly next?: Buffer | undefined;
 }
@@ -52,11 +57,13 @@ async function existingKeys(client: RheaClient, { prefix, start, signal }: Searc
 
 /** History cannot be read backwards, so there is no previous page. */
 async function deletedKeys(client: RheaClient, search: Search): Promise<Found> {
-  const entries: { key: Buffer }[] = [];
+  const entries: FoundKey[] = [];
   let searched = 0;
   for await (const { key, versions } of client.scanHistory(search)) {
     if (entries.length === PAGE_SIZE || searched++ === MAX_SEARCHED_KEYS) return { entries, next: key };
-    if (versions[0]?.change !== "put") entries.push({ key });
+    const [last] = versions;
+    if (last === undefined || last.change === "put") continue;
+    entries.push({ key, deletion: { change: last.change, atMs: last.time?.getTime(), author: last.author } });
   }
   return { entries };
 }
@@ -75,8 +82,9 @@ export async function keysView(
     entries.map(({ key }) => key.toString()),
   );
   return {
-    rows: entries.map(({ key, ttlMs }, at) => ({
+    rows: entries.map(({ key, ttlMs, deletion }, at) => ({
       key: escapeKey(key),
+      ...(deletion && { deletion }),
       ttlMs,
       owners: ownersOf(key, users, declaredBy?.[at]),
     })),
@@ -86,8 +94,33 @@ export async function keysView(
   };
 }
 
-export async function valueView({ client, query, signal, command }: KeyRequest): Promise<KeyDetail> {
-  const key = parseKey(query.get("key") ?? "");
+/** Each command is its label, its name and its flags. A key that cannot be pasted into a terminal gets none. */
+export function commandsOn(command: CommandBuilder, key: Buffer, ...all: readonly (readonly string[])[]): Command[] {
+  if (!isPrintable(key)) return [];
+  const text = key.toString();
+  return all.map(([label = "", name = "", ...flags]) =>
+    command(label, name, ...(text.startsWith("-") ? [...flags, "--", text] : [text, ...flags])),
+  );
+}
+
+const contentOf = (value: Buffer) => ({ base64: value.toString("base64", 0, MAX_VALUE_BYTES), bytes: value.length });
+
+async function earlierValue({ client, signal, command }: KeyRequest, key: Buffer, version: string): Promise<KeyDetail> {
+  const { value, ttlMs } = (await client.history(key, { signal })).find((each) => each.version === version) ?? {};
+  const commands = commandsOn(
+    command,
+    key,
+    ["Read it", "get", "--version", version],
+    ["Put it back", "rollback", "--to", version],
+  );
+  return { value: value && { ...contentOf(value), ttlMs }, lock: undefined, commands: value ? commands : [] };
+}
+
+/** The current value, or with `version` one from the key's history. */
+export async function valueView(request: KeyRequest): Promise<KeyDetail> {
+  const { client, query, signal, command } = request;
+  const [key, version] = [parseKey(query.get("key") ?? ""), query.get("version")];
+  if (version !== null) return earlierValue(request, key, version);
   const [read, ttlMs] = await Promise.all([client.get(key, { signal }), client.ttl(key, { signal })]);
   // The key may have expired between the two reads.
   const value = ttlMs === undefined ? undefined : read;
@@ -99,15 +132,9 @@ export async function valueView({ client, query, signal, command }: KeyRequest):
       if (RheaError.from(thrown).code !== "PERMISSION_DENIED") throw thrown;
       return undefined;
     });
-  const args = key.indexOf("-") === 0 ? ["--", key.toString()] : [key.toString()];
   return {
-    value: value && {
-      base64: value.toString("base64", 0, MAX_VALUE_BYTES),
-      bytes: value.length,
-      ttlMs: ttlMs === Infinity ? undefined : ttlMs,
-    },
+    value: value && { ...contentOf(value), ttlMs: ttlMs === Infinity ? undefined : ttlMs },
     lock: holder && { ...holder, context: escapeKey(holder.context) },
-    commands:
-      value && isPrintable(key) ? [command("Read it", "get", ...args), command("Delete it", "del", ...args)] : [],
+    commands: value ? commandsOn(command, key, ["Read it", "get"], ["Delete it", "del"]) : [],
   };
 }

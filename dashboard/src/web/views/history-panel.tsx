@@ -1,8 +1,10 @@
 /** A key's versions, and the difference between two of them. */
-import type { KeyHistory, VersionRow } from "../../api.js";
+import type { DifferenceLine, KeyHistory, VersionRow } from "../../api.js";
+import { Commands } from "../components/controls.js";
 import { Badge, Card, Empty, Pending } from "../components/display.js";
 import { Table, type Column } from "../components/table.js";
-import { dateTime } from "../format.js";
+import { reveal } from "../focus.js";
+import { dateTime, duration } from "../format.js";
 import { currentRoute, linkWith } from "../route.js";
 import { useApi } from "../use-api.js";
 
@@ -10,10 +12,30 @@ const LINE_TONES: Readonly<Record<string, string>> = { "+": "good", "-": "bad", 
 
 const timeOf = ({ atMs }: VersionRow): string => (atMs === undefined ? "Not recorded" : dateTime(atMs));
 
-function Preview({ change, preview }: VersionRow) {
-  if (change !== "put") return null;
-  if (preview === undefined) return <small>The value was purged, or dropped for its size</small>;
-  return <small>{preview === "" ? "Empty value" : <code>{preview}</code>}</small>;
+/** No watch reports a purge. */
+const WATCHED_MAX_AGE_MS = 3_000;
+
+function Preview({ version, preview, loss, ttlMs }: VersionRow) {
+  if (preview === undefined) return <small>{loss}</small>;
+  return (
+    <small>
+      {preview === "" ? "Empty value" : <code>{preview}</code>}
+      {ttlMs !== undefined && ` (TTL ${duration(ttlMs)})`}{" "}
+      <a href={linkWith({ version, format: "" })} aria-label={`Open ${version ?? ""}`} onClick={() => reveal("value")}>
+        Open
+      </a>
+    </small>
+  );
+}
+
+function Line({ sign, text, changed: [start, end] = [0, 0] }: DifferenceLine) {
+  return (
+    <span class={LINE_TONES[sign]}>
+      {sign + text.slice(0, start)}
+      {end > start && <mark>{text.slice(start, end)}</mark>}
+      {`${text.slice(end)}\n`}
+    </span>
+  );
 }
 
 const COLUMNS: Column<VersionRow>[] = [
@@ -61,9 +83,7 @@ function Comparison({ rows, comparison }: Required<Pick<KeyHistory, "rows" | "co
       {lines.length > 0 && (
         <pre class="difference" tabIndex={0} role="group" aria-label="Difference">
           {lines.map((line, at) => (
-            <span key={at} class={LINE_TONES[line.charAt(0)]}>
-              {`${line}\n`}
-            </span>
+            <Line key={at} {...line} />
           ))}
         </pre>
       )}
@@ -73,8 +93,10 @@ function Comparison({ rows, comparison }: Required<Pick<KeyHistory, "rows" | "co
 
 /** `name` is the escaped key. A change of `version` reloads its history. */
 export function HistoryPanel({ name, version }: { name: string; version: string }) {
-  const { from, to } = currentRoute().params;
-  const { data, error } = useApi("history", { key: name, from, to }, { version });
+  const { from, to, watch } = currentRoute().params;
+  const isWatched = watch !== undefined;
+  const maxAgeMs = ({ isKept }: KeyHistory) => (isKept && isWatched ? WATCHED_MAX_AGE_MS : Infinity);
+  const { data, error } = useApi("history", { key: name, from, to, watch }, { version, maxAgeMs });
   return (
     <Card id="history" title="History" hint="Newest first, in your time zone">
       {data === undefined || error ? (
@@ -85,6 +107,7 @@ export function HistoryPanel({ name, version }: { name: string; version: string 
             <Empty title="This key has no versions" />
           </Table>
           {data.comparison && <Comparison rows={data.rows} comparison={data.comparison} />}
+          <Commands commands={data.commands} />
         </>
       ) : (
         <p class="note">

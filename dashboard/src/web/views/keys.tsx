@@ -5,7 +5,7 @@ import { Commands, GrantLinks, Search } from "../components/controls.js";
 import { Badge, Card, Empty, Notice, Pending } from "../components/display.js";
 import { Table, type Column } from "../components/table.js";
 import { reveal } from "../focus.js";
-import { clockTime, duration, plural, timeLeft } from "../format.js";
+import { clockTime, dateTime, duration, plural, timeLeft } from "../format.js";
 import { linkWith } from "../route.js";
 import { maxAgeOf, useApi, useWatch } from "../use-api.js";
 import { ValuePanel } from "./value-panel.js";
@@ -16,7 +16,7 @@ const browse = (prefix: string) => linkWith({ prefix, start: "", key: "" });
 function KeyLink({ name, isSelected = false }: { name: string; isSelected?: boolean }) {
   return (
     <a
-      href={linkWith({ key: name, format: "", from: "", to: "" })}
+      href={linkWith({ key: name, format: "", from: "", to: "", version: "" })}
       aria-current={isSelected}
       onClick={() => reveal("value")}
     >
@@ -26,6 +26,18 @@ function KeyLink({ name, isSelected = false }: { name: string; isSelected?: bool
 }
 
 const maxAgeMs = ({ rows }: KeyPage) => maxAgeOf(rows.map(({ ttlMs }) => ttlMs));
+
+type Row = KeyPage["rows"][number];
+
+const EXISTING_COLUMNS: Column<Row>[] = [
+  { title: "Owner", cell: ({ owners }) => owners.join(", ") || "–" },
+  { title: "TTL", kind: "number", cell: ({ ttlMs }) => (ttlMs === undefined ? "–" : timeLeft(ttlMs)) },
+];
+
+const DELETED_COLUMNS: Column<Row>[] = [
+  { title: "Time", cell: ({ deletion }) => (deletion?.atMs === undefined ? "Not recorded" : dateTime(deletion.atMs)) },
+  { title: "By", cell: ({ deletion }) => (deletion?.change === "expire" ? "Its TTL" : (deletion?.author ?? "–")) },
+];
 
 function KeyList({
   params: { prefix, start, deleted, key: selected },
@@ -39,14 +51,9 @@ function KeyList({
       </Empty>
     );
   if (data === undefined || error) return <Pending error={error} />;
-  const columns: Column<KeyPage["rows"][number]>[] = [
+  const columns: Column<Row>[] = [
     { title: "Key", kind: "prose", cell: ({ key }) => <KeyLink name={key} isSelected={key === selected} /> },
-    { title: "Owner", cell: ({ owners }) => owners.join(", ") || "–" },
-    {
-      title: "TTL",
-      kind: "number",
-      cell: ({ ttlMs }) => (ttlMs === undefined ? "–" : timeLeft(ttlMs)),
-    },
+    ...(deleted === undefined ? EXISTING_COLUMNS : DELETED_COLUMNS),
   ];
   const first = (deleted === undefined ? data.previous : start) && "";
   return (

@@ -5,6 +5,7 @@ import { Commands, Tabs } from "../components/controls.js";
 import { Card, Empty, Pending } from "../components/display.js";
 import { reveal } from "../focus.js";
 import { bytes, duration, timeLeft } from "../format.js";
+import { currentRoute, linkWith } from "../route.js";
 import { maxAgeOf, useApi, type Resource } from "../use-api.js";
 import { HistoryPanel } from "./history-panel.js";
 
@@ -30,24 +31,32 @@ function backToList(): void {
  * stays on display while the next loads.
  */
 export function ValuePanel({ name, format, version }: Props) {
-  const resource = useApi("value", { key: name }, { version, maxAgeMs });
+  const resource = useApi("value", { key: name, version: currentRoute().params["version"] }, { version, maxAgeMs });
   // In a narrow window, the panel is below the list. It can be scrolled to the top only once it has its content.
   useLayoutEffect(() => reveal("value"), [resource.data === undefined]);
   return (
     <div class="stack" onKeyDown={({ key }) => key === "Escape" && backToList()}>
       <Value name={name} format={format} resource={resource} />
-      <HistoryPanel name={name} version={version} />
+      <HistoryPanel name={name} version={String(resource.atMs)} />
     </div>
   );
 }
 
-function Facts({ name, value, lock }: KeyDetail & { name: string }) {
+function Facts({ name, earlier, value, lock }: KeyDetail & { name: string; earlier: string | undefined }) {
   return (
     <dl>
       <dt>Key</dt>
       <dd>
         <code>{name}</code>
       </dd>
+      {earlier !== undefined && (
+        <>
+          <dt>Version</dt>
+          <dd>
+            {earlier} <a href={linkWith({ version: "", format: "" })}>Show the current value</a>
+          </dd>
+        </>
+      )}
       {value && (
         <>
           <dt>Size</dt>
@@ -69,7 +78,8 @@ function Facts({ name, value, lock }: KeyDetail & { name: string }) {
 }
 
 function Value({ name, format, resource }: Omit<Props, "version"> & { resource: Resource<KeyDetail> }) {
-  const { data, atMs = 0, error } = resource;
+  const { data, atMs = 0, error, query } = resource;
+  const earlier = query?.["version"]?.toString();
   const { base64 = "", bytes: size = 0 } = data?.value ?? {};
   const content = useMemo(() => Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)), [base64]);
   const isCut = content.length < size;
@@ -97,7 +107,7 @@ function Value({ name, format, resource }: Omit<Props, "version"> & { resource: 
         )
       }
     >
-      <Facts name={name} {...data} />
+      <Facts name={name} earlier={earlier} {...data} />
       {isCut && (
         <p class="note">
           The value was cut after {bytes(content.length)}
@@ -112,7 +122,7 @@ function Value({ name, format, resource }: Omit<Props, "version"> & { resource: 
           {shown.text}
         </pre>
       ) : (
-        <Empty title="This key does not exist" />
+        <Empty title={earlier === undefined ? "This key does not exist" : "The value of this version is not kept"} />
       )}
       <Commands commands={data.commands} />
       <footer>

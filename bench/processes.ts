@@ -35,6 +35,12 @@ export function residentBytes(pid: number, part: keyof typeof RESIDENT_FIELDS = 
   return kib === undefined ? undefined : Number(kib) * 1024;
 }
 
+/** The bytes that a process has written to files and sockets; undefined where that is not known. */
+export function writtenBytes(pid: number): number | undefined {
+  const bytes = /^wchar: (\d+)$/m.exec(read(`/proc/${pid}/io`) ?? "")?.[1];
+  return bytes === undefined ? undefined : Number(bytes);
+}
+
 /** Measures the CPU time that processes use while `run` runs, in microseconds each. */
 export async function withCpu<T>(
   pids: ReadonlyMap<string, number | string>,

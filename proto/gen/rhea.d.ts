@@ -765,6 +765,7 @@ export declare const CommandKind: {
   readonly CMD_RESTORE_POLICY: 51;
   readonly CMD_RESTORE_HISTORY: 52;
   readonly CMD_FINISH_POLICIES: 53;
+  readonly CMD_TRIM_HISTORY: 54;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -833,6 +834,7 @@ export interface TxnResult {
   ranges: RangeSummary[];
   endKey: Uint8Array;
   putKeys: Uint8Array[];
+  historyMs: number;
 }
 export interface TxnResultInit {
   readonly values?: readonly TxnValueInit[] | undefined;
@@ -842,6 +844,7 @@ export interface TxnResultInit {
   readonly ranges?: readonly RangeSummaryInit[] | undefined;
   readonly endKey?: Uint8Array | undefined;
   readonly putKeys?: readonly Uint8Array[] | undefined;
+  readonly historyMs?: number | undefined;
 }
 export declare const TxnResult: MessageCodec<TxnResult, TxnResultInit>;
 export declare const TxnStepKind: {
@@ -874,6 +877,7 @@ export interface TxnStep {
   term: number;
   failure: TxnFailure;
   failedEntry: number | null;
+  historyMs: number;
   ranges: RangeSummary[];
 }
 export interface TxnStepInit {
@@ -892,6 +896,7 @@ export interface TxnStepInit {
   readonly term?: number | undefined;
   readonly failure?: TxnFailure | undefined;
   readonly failedEntry?: number | null | undefined;
+  readonly historyMs?: number | undefined;
   readonly ranges?: readonly RangeSummaryInit[] | undefined;
 }
 export declare const TxnStep: MessageCodec<TxnStep, TxnStepInit>;
@@ -1167,12 +1172,20 @@ export interface KeyHistory {
   wasAbsent: boolean;
   checksum: number;
   updatedMs: number;
+  index: Uint8Array;
+  maxAgeMs: number;
+  deadlineMs: number;
+  purgedMs: number;
 }
 export interface KeyHistoryInit {
   readonly versions?: readonly KeyVersionInit[] | undefined;
   readonly wasAbsent?: boolean | undefined;
   readonly checksum?: number | undefined;
   readonly updatedMs?: number | undefined;
+  readonly index?: Uint8Array | undefined;
+  readonly maxAgeMs?: number | undefined;
+  readonly deadlineMs?: number | undefined;
+  readonly purgedMs?: number | undefined;
 }
 export declare const KeyHistory: MessageCodec<KeyHistory, KeyHistoryInit>;
 export interface KeyVersion {

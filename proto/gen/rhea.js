@@ -1325,7 +1325,7 @@ function writeSavedIndexBlock({ keys: $keys, keyLengths: $keyLengths, historyLen
 }
 export const SavedIndexBlock = { encode: writeSavedIndexBlock, decode: (bytes) => readSavedIndexBlock(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_INVOKE":20,"CMD_CLAIM":21,"CMD_PUT_EACH":22,"CMD_SET_POLICY":23,"CMD_PURGE_HISTORY":24,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50,"CMD_RESTORE_POLICY":51,"CMD_RESTORE_HISTORY":52,"CMD_FINISH_POLICIES":53};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_INVOKE":20,"CMD_CLAIM":21,"CMD_PUT_EACH":22,"CMD_SET_POLICY":23,"CMD_PURGE_HISTORY":24,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47,"CMD_FENCE":49,"CMD_MIRROR":50,"CMD_RESTORE_POLICY":51,"CMD_RESTORE_HISTORY":52,"CMD_FINISH_POLICIES":53,"CMD_TRIM_HISTORY":54};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -1424,6 +1424,7 @@ function readTxnResult(r) {
   let $ranges = [];
   let $endKey = NO_BYTES;
   let $putKeys = [];
+  let $historyMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1436,12 +1437,13 @@ function readTxnResult(r) {
       case 42: { const end = r.enter(); $ranges.push(readRangeSummary(r)); r.leave(end); break; }
       case 50: $endKey = r.bytes(); break;
       case 58: $putKeys.push(r.bytes()); break;
+      case 64: $historyMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys };
+  return { values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys, historyMs: $historyMs };
 }
-function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys }, w = new Writer()) {
+function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys, historyMs: $historyMs }, w = new Writer()) {
   if ($values != null) for (let i = 0; i < $values.length; i++) writeTxnValue($values[i], w.uint32(10).fork()).ldelim();
   if ($tokens != null && $tokens.length > 0) { w.uint32(18).fork(); for (const v of $tokens) w.uint64(v); w.ldelim(); }
   if ($failedEntry != null) w.uint32(24).uint32($failedEntry);
@@ -1449,6 +1451,7 @@ function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failed
   if ($ranges != null) for (let i = 0; i < $ranges.length; i++) writeRangeSummary($ranges[i], w.uint32(42).fork()).ldelim();
   if ($endKey != null && $endKey.length > 0) w.uint32(50).bytes($endKey);
   if ($putKeys != null) for (let i = 0; i < $putKeys.length; i++) w.uint32(58).bytes($putKeys[i]);
+  if ($historyMs != null && $historyMs !== 0) w.uint32(64).uint64($historyMs);
   return w;
 }
 export const TxnResult = { encode: writeTxnResult, decode: (bytes) => readTxnResult(readerOf(bytes)) };
@@ -1474,6 +1477,7 @@ function readTxnStep(r) {
   let $overQuota = false;
   let $writer = null;
   let $origin = null;
+  let $historyMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1494,12 +1498,13 @@ function readTxnStep(r) {
       case 168: $overQuota = r.bool(); break;
       case 178: { const end = r.enter(); $writer = readWriteSender(r); r.leave(end); break; }
       case 186: { const end = r.enter(); $origin = readOrigin(r); r.leave(end); break; }
+      case 192: $historyMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, withRevisions: $withRevisions, urgent: $urgent, overQuota: $overQuota, writer: $writer, origin: $origin, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, ranges: $ranges };
+  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, withRevisions: $withRevisions, urgent: $urgent, overQuota: $overQuota, writer: $writer, origin: $origin, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, historyMs: $historyMs, ranges: $ranges };
 }
-function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads, withRevisions: $withRevisions, ranges: $ranges, urgent: $urgent, overQuota: $overQuota, writer: $writer, origin: $origin }, w = new Writer()) {
+function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads, withRevisions: $withRevisions, ranges: $ranges, urgent: $urgent, overQuota: $overQuota, writer: $writer, origin: $origin, historyMs: $historyMs }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(26).bytes($primaryKey);
@@ -1516,6 +1521,7 @@ function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $
   if ($overQuota != null && $overQuota !== false) w.uint32(168).bool($overQuota);
   if ($writer != null) writeWriteSender($writer, w.uint32(178).fork()).ldelim();
   if ($origin != null) writeOrigin($origin, w.uint32(186).fork()).ldelim();
+  if ($historyMs != null && $historyMs !== 0) w.uint32(192).uint64($historyMs);
   return w;
 }
 export const TxnStep = { encode: writeTxnStep, decode: (bytes) => readTxnStep(readerOf(bytes)) };
@@ -2041,6 +2047,10 @@ function readKeyHistory(r) {
   let $wasAbsent = false;
   let $checksum = 0;
   let $updatedMs = 0;
+  let $index = NO_BYTES;
+  let $maxAgeMs = 0;
+  let $deadlineMs = 0;
+  let $purgedMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2048,16 +2058,24 @@ function readKeyHistory(r) {
       case 16: $wasAbsent = r.bool(); break;
       case 24: $checksum = r.uint32(); break;
       case 32: $updatedMs = r.uint64(); break;
+      case 42: $index = r.bytes(); break;
+      case 48: $maxAgeMs = r.uint64(); break;
+      case 56: $deadlineMs = r.uint64(); break;
+      case 64: $purgedMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { versions: $versions, wasAbsent: $wasAbsent, checksum: $checksum, updatedMs: $updatedMs };
+  return { versions: $versions, wasAbsent: $wasAbsent, checksum: $checksum, updatedMs: $updatedMs, index: $index, maxAgeMs: $maxAgeMs, deadlineMs: $deadlineMs, purgedMs: $purgedMs };
 }
-function writeKeyHistory({ versions: $versions, wasAbsent: $wasAbsent, checksum: $checksum, updatedMs: $updatedMs }, w = new Writer()) {
+function writeKeyHistory({ versions: $versions, wasAbsent: $wasAbsent, checksum: $checksum, updatedMs: $updatedMs, index: $index, maxAgeMs: $maxAgeMs, deadlineMs: $deadlineMs, purgedMs: $purgedMs }, w = new Writer()) {
   if ($versions != null) for (let i = 0; i < $versions.length; i++) writeKeyVersion($versions[i], w.uint32(10).fork()).ldelim();
   if ($wasAbsent != null && $wasAbsent !== false) w.uint32(16).bool($wasAbsent);
   if ($checksum != null && $checksum !== 0) w.uint32(24).uint32($checksum);
   if ($updatedMs != null && $updatedMs !== 0) w.uint32(32).uint64($updatedMs);
+  if ($index != null && $index.length > 0) w.uint32(42).bytes($index);
+  if ($maxAgeMs != null && $maxAgeMs !== 0) w.uint32(48).uint64($maxAgeMs);
+  if ($deadlineMs != null && $deadlineMs !== 0) w.uint32(56).uint64($deadlineMs);
+  if ($purgedMs != null && $purgedMs !== 0) w.uint32(64).uint64($purgedMs);
   return w;
 }
 export const KeyHistory = { encode: writeKeyHistory, decode: (bytes) => readKeyHistory(readerOf(bytes)) };

@@ -12,6 +12,9 @@ import { RheaError } from "@rhea/common";
  */
 export const FEATURE_LEVEL = 15;
 
+/** Each version of a key has a row of its own, and each region a history time. */
+export const VERSION_ROWS_LEVEL = 15;
+
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored
  * data may be of lower levels, which only the folder `legacy` names.

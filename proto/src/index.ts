@@ -93,7 +93,24 @@ export {
 } from "./request-parts.js";
 export { FIRST_PLACEHOLDER_ID, RouteMask, isPlaceholder } from "./route-mask.js";
 export { decodeLock, encodeLock, ownerOf, type LockRecord } from "./lock-record.js";
-export { ROW_KINDS, rowPrefixes, type RestoredKind, type RowPrefix } from "./row-kinds.js";
+export {
+  decodeStoredHistory,
+  encodeIndex,
+  purgedUntilMs,
+  slotsOf,
+  withRow,
+  type StoredHistory,
+  type StoredVersion,
+} from "./stored-history.js";
+export {
+  ROW_KINDS,
+  engineRange,
+  rowPrefixes,
+  userKeyOf,
+  versionRowKey,
+  type RestoredKind,
+  type RowPrefix,
+} from "./row-kinds.js";
 export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";

@@ -19,8 +19,11 @@ export const POLICY_LIMITS = {
   groupBytes: 2 << 20,
   /** A key's earlier values together. The latest of them is kept whatever its size. */
   historyBytes: 1 << 20,
-  /** What one region deletes in a range that has history, all of which it must hold in memory. */
-  deletedRange: { keys: 65_536, bytes: 64 << 20 },
+  /**
+   * What one entry deletes in a range that has history. A larger deletion continues in further entries. `bytes` exceeds
+   * any one value.
+   */
+  deletedAtOnce: { keys: 1_024, bytes: 7 << 20 },
 } as const;
 
 /** The keys under this prefix record which RheaData owns which keys. */
@@ -81,7 +84,10 @@ export interface PolicyCalls {
    * the data lacks. It passes fences.
    */
   restore(parts: readonly PolicyPart[], gap: LostInterval | undefined, options?: CallOptions): Promise<void>;
-  /** Writes the stored histories of keys, in Latin-1, except those for which a policy keeps history already. */
+  /**
+   * Writes the histories of keys, in Latin-1, except those for which a policy keeps history already. Each holds all its
+   * versions, without an index.
+   */
   restoreHistory(
     rows: readonly { readonly key: string; readonly value: Buffer; readonly ttlMs: number | undefined }[],
     options?: CallOptions,

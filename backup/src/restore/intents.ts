@@ -3,7 +3,7 @@
  * intent is committed exactly if the point also holds its transaction record (docs/internals/transactions.md).
  */
 import { RheaError, asBuffer, fromLatin1, isInRange, toLatin1, type KeyRange } from "@rhea/common";
-import { TxnIntent, TxnOp, TxnRecord } from "@rhea/proto";
+import { TxnIntent, TxnOp, TxnRecord, type Origin } from "@rhea/proto";
 import type { RestorePoint } from "../repository/restore-point.js";
 import type { Batches } from "./layers.js";
 
@@ -14,6 +14,7 @@ export interface CommittedWrite {
   readonly key: string;
   readonly value: Buffer | undefined;
   readonly ttlMs: number | undefined;
+  readonly origin: Origin | null;
 }
 
 /** Returns the writes in key order. Throws NOT_FOUND if the point has a gap where an intent's record would be. */
@@ -47,7 +48,7 @@ function coveredPrimaryKey({ id, gaps }: RestorePoint, key: string, intent: TxnI
 }
 
 function* writesOf(
-  { id, entries, tokens }: TxnRecord,
+  { id, entries, tokens, origin }: TxnRecord,
   intents: ReadonlyMap<string, TxnIntent>,
 ): Generator<CommittedWrite> {
   for (const [at, entry] of entries.entries()) {
@@ -58,6 +59,6 @@ function* writesOf(
     const write = entry.ops === 0 ? intent.write : entry;
     if (write === null) continue;
     const value = (write.ops & TxnOp.TXN_PUT) === 0 ? undefined : asBuffer(write.value);
-    yield { key, value, ttlMs: write.ttlMs === 0 ? undefined : write.ttlMs };
+    yield { key, value, origin, ttlMs: write.ttlMs === 0 ? undefined : write.ttlMs };
   }
 }

@@ -3,7 +3,7 @@
  * streamed; only the increments go through scratch space.
  */
 import { decodeRowBlock, firstWhere, isInRange, type RowChange, type KeyRange } from "@rhea/common";
-import { ROW_KINDS, rowPrefixes } from "@rhea/proto";
+import { engineRange, userKeyOf, ROW_KINDS, rowPrefixes } from "@rhea/proto";
 import { readBlocks, readPoint } from "../repository/read-blocks.js";
 import type { BlockRef, PointRange, Repository, RestorePoint } from "../repository/restore-point.js";
 import { ChangeSorter } from "./change-sorter.js";
@@ -12,7 +12,7 @@ import { changesIn, containsKey, intersectionOf, mergeJoin, overlapping, overlay
 import type { Batches, KeyChange, Layer } from "./layers.js";
 import { memoryScratch, type Scratch } from "./scratch.js";
 
-const { values, keyspaces, sequences, intents, txnRecords } = ROW_KINDS;
+const { values, keyspaces, sequences, intents, txnRecords, versions } = ROW_KINDS;
 export const NAMESPACE = { values: values.prefix, keyspaces: keyspaces.prefix, sequences: sequences.prefix };
 export const INTENTS = intents.prefix;
 const TXN_RECORDS = txnRecords.prefix;
@@ -24,6 +24,8 @@ export interface MaterializedRow {
   readonly value: Buffer;
   /** The time that the row had left at the point. Undefined if it never expires. */
   readonly ttlMs: number | undefined;
+  /** Tells apart the rows of one key's versions. */
+  readonly slot?: number;
 }
 
 export interface MaterializeOptions {
@@ -47,6 +49,10 @@ export interface MaterializedPoint {
   readonly keyspaceBytes: number;
   /** The unexpired rows of a namespace in key order. Can be called repeatedly. */
   rows(namespace: string, range?: KeyRange): Batches<MaterializedRow>;
+  /** The values as the regions had them: without the committed writes, and with those whose `ttlMs` has run out. */
+  storedValues(range: KeyRange): Batches<MaterializedRow>;
+  /** The writes that `rows` includes although their regions had not applied them yet, in key order. */
+  readonly committedWrites: readonly CommittedWrite[];
   /**
    * Frees the scratch space. It must be idempotent, because a restore closes a point twice if it is both the chosen and
    * the newest.
@@ -57,11 +63,6 @@ export interface MaterializedPoint {
 /** The engine keys that a block of a full copy contributes. */
 interface CopySpan extends KeyRange {
   readonly block: BlockRef;
-}
-
-export function engineRange(namespace: string, { start, end }: KeyRange): KeyRange {
-  const afterNamespace = String.fromCharCode(namespace.charCodeAt(0) + 1);
-  return { start: namespace + start, end: end === "" ? afterNamespace : namespace + end };
 }
 
 const isSameBlock = (a: BlockRef, b: BlockRef): boolean => a.offset === b.offset && a.object.name === b.object.name;
@@ -103,9 +104,10 @@ function withWrites(materialized: MaterializedPoint, writes: readonly CommittedW
     yield writes.filter(({ key }) => isInRange(key, start, end));
   }
   const newer = (row: MaterializedRow | undefined, write: CommittedWrite | undefined): MaterializedRow | undefined =>
-    write === undefined ? row : write.value && { ...write, value: write.value };
+    write === undefined ? row : write.value && { key: write.key, value: write.value, ttlMs: write.ttlMs };
   return {
     ...materialized,
+    committedWrites: writes,
     valueBytes: writes.reduce(
       (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
       materialized.valueBytes,
@@ -154,6 +156,8 @@ export async function materializeRows(
       valueBytes,
       keyspaceBytes,
       rows: (namespace, range = wanted) => liveRows(layer.read(engineRange(namespace, range)), ranges),
+      storedValues: (range) => liveRows(layer.read(engineRange(NAMESPACE.values, range)), ranges, -Infinity),
+      committedWrites: [],
       close: () => sorter.close(),
     };
   } catch (error) {
@@ -222,14 +226,20 @@ export function regionTimeAt(ranges: readonly PointRange[], key: string): number
   return ranges[firstWhere(ranges, ({ start }) => start > key) - 1]?.regionTimeMs ?? 0;
 }
 
-async function* liveRows(batches: Batches<KeyChange>, ranges: readonly PointRange[]): Batches<MaterializedRow> {
+async function* liveRows(
+  batches: Batches<KeyChange>,
+  ranges: readonly PointRange[],
+  minTtlMs = 1,
+): Batches<MaterializedRow> {
   for await (const batch of batches) {
     const rows: MaterializedRow[] = [];
     for (const row of batch) {
       if (row.kind !== "put") continue;
-      const key = row.key.slice(1);
+      const key = userKeyOf(row.key);
       const ttlMs = row.expiresAtMs === Infinity ? undefined : Math.ceil(row.expiresAtMs - regionTimeAt(ranges, key));
-      if (ttlMs === undefined || ttlMs > 0) rows.push({ key, value: row.value, ttlMs });
+      if (row.key.startsWith(versions.prefix))
+        rows.push({ key, value: row.value, ttlMs, slot: row.key.charCodeAt(row.key.length - 1) });
+      else if (ttlMs === undefined || ttlMs >= minTtlMs) rows.push({ key, value: row.value, ttlMs });
     }
     yield rows;
   }

@@ -192,14 +192,14 @@ async function writeAll(dependencies: RestoreDependencies, plan: RestorePlan): P
     // A cluster that has served since the point knows best which locks are held.
     locks: () => (plan.hasLiveLocks ? undefined : restoreLocks(client, plan)),
     values: () => restoreKeys(dependencies, request, source.chosen),
-    history: () => restoreHistory(client, source.chosen),
+    history: () => restoreHistory(client, source),
     policies: () =>
       restorePolicies(client, source.chosen, {
         fromMs: Math.floor(earliestTimeOf(source.chosen.point)),
         untilMs: Math.ceil(dependencies.nowMs()),
       }),
     keyspaces: () => loadKeyspaces(dependencies, plan.keyspaces),
-  } satisfies Record<RestoredKind, unknown>;
+  } satisfies Record<Exclude<RestoredKind, "versions">, unknown>;
   // Counters come first, because a prefix restore does not block clients, which see its keys immediately.
   if (kind === "cluster" || kind === "prefix") await write.sequences();
   if (kind === "prefix") await write.locks();

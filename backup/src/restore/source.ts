@@ -42,7 +42,7 @@ const NAMESPACES_OF = {
   keyspace: [NAMESPACE.keyspaces],
 } as const;
 
-const ONLY_CHOSEN: readonly string[] = [NAMESPACE.values, ROW_KINDS.history.prefix, ROW_KINDS.policies.prefix];
+const ONLY_CHOSEN: readonly string[] = [NAMESPACE.values, ROW_KINDS.versions.prefix, ROW_KINDS.policies.prefix];
 
 /** The newest point of the same cluster, or of one that was restored from it. */
 async function resolveNewest(

@@ -4,7 +4,7 @@
  */
 import { timestampParts } from "@rhea/client";
 import { RheaError, sleep, type KeyRange } from "@rhea/common";
-import { rowPrefixes, type ClusterConfigInit } from "@rhea/proto";
+import { engineRange, rowPrefixes, type ClusterConfigInit } from "@rhea/proto";
 import type { AgentOptions } from "../agent/agent.js";
 import { listHeads, listSegmentFrom } from "../repository/chain.js";
 import { earliestTimeOf } from "../repository/data-order.js";
@@ -14,7 +14,7 @@ import { isMissing, isUnreadable } from "../repository/read-blocks.js";
 import { MAX_POINT_GAP_MS, type ObjectRef } from "../repository/restore-point.js";
 import { currentEpoch, type ArchiveHead, type Position } from "../repository/sites.js";
 import { intersectionOf, unionOf } from "../restore/layers.js";
-import { ALL_KEYS, NAMESPACE, engineRange, materializeRows, regionTimeAt } from "../restore/materialize.js";
+import { ALL_KEYS, NAMESPACE, materializeRows, regionTimeAt } from "../restore/materialize.js";
 import { preSplit } from "../restore/pre-split.js";
 import type { Scratch } from "../restore/scratch.js";
 import { partsFor, sideBySide } from "../restore/side-by-side.js";

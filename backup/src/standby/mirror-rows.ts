@@ -1,8 +1,8 @@
 /** Writes archived rows into a standby. Where the archive has all rows of a range, only the differences are written. */
 import { asBuffer, type KeyRange } from "@rhea/common";
-import { ROW_KINDS, TxnIntent, toBytes, type StoredRow } from "@rhea/proto";
+import { engineRange, userKeyOf, ROW_KINDS, TxnIntent, toBytes, type StoredRow } from "@rhea/proto";
 import { intersectionOf, mergeJoin, type Batches } from "../restore/layers.js";
-import { ALL_KEYS, INTENTS, engineRange } from "../restore/materialize.js";
+import { ALL_KEYS, INTENTS } from "../restore/materialize.js";
 import type { LocalSite } from "./local-site.js";
 
 const BATCH = { rows: 2_048, bytes: 1 << 20 } as const;
@@ -24,7 +24,7 @@ function portable(row: StoredRow, nowMs: (key: string) => number): StoredRow {
   if (row.kind === "delete") return row;
   const { key } = row;
   const value = key.startsWith(INTENTS) ? portableIntent(row.value) : row.value;
-  const expiresAtMs = row.expiresAtMs === Infinity ? Infinity : Math.ceil(row.expiresAtMs - nowMs(key.slice(1)));
+  const expiresAtMs = row.expiresAtMs === Infinity ? Infinity : Math.ceil(row.expiresAtMs - nowMs(userKeyOf(key)));
   return value === undefined || expiresAtMs <= 0 ? { kind: "delete", key } : { kind: "put", key, value, expiresAtMs };
 }
 
@@ -66,7 +66,7 @@ export async function mirrorRows(site: LocalSite, { kind, rows, replaced, revisi
   async function* localRows(): Batches<StoredRow> {
     const ranges = replaced.flatMap((range) => intersectionOf(range, engineRange(kind, ALL_KEYS)) ?? []);
     for (const { start, end } of ranges) {
-      const keys = { start: start.slice(1), end: end.slice(1) };
+      const keys = { start: userKeyOf(start), end: userKeyOf(end) };
       // Locks are few, and writes pause while they are read.
       if (kind === ROW_KINDS.locks.prefix) yield await calls.allRows(kind, keys, call);
       else yield* calls.rows(kind, keys, call);

@@ -2,7 +2,15 @@
  * Turns a standby into the primary. Once its record says `Promoting`, the rest needs no location, and is repeatable.
  */
 import { decodeRowBlock } from "@rhea/common";
-import { FenceMode, PolicyParts, ROW_KINDS, defaultMargins, policyCallsOf, type StoredRow } from "@rhea/proto";
+import {
+  engineRange,
+  FenceMode,
+  PolicyParts,
+  ROW_KINDS,
+  defaultMargins,
+  policyCallsOf,
+  type StoredRow,
+} from "@rhea/proto";
 import { listHeads } from "../repository/chain.js";
 import { entryNamed, parseChain } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";
@@ -12,7 +20,7 @@ import { currentEpoch, siteOf, withEpoch, type Position } from "../repository/si
 import { TIMESTAMP_MARGIN_MS, saturatingSum } from "../restore/counters.js";
 import type { Batches } from "../restore/layers.js";
 import { restartedLeaseMs } from "../restore/locks.js";
-import { ALL_KEYS, engineRange } from "../restore/materialize.js";
+import { ALL_KEYS } from "../restore/materialize.js";
 import { refusal, type LocalSite } from "./local-site.js";
 import { mirrorRows } from "./mirror-rows.js";
 
@@ -102,16 +110,17 @@ export async function beginFailover(
 }
 
 /**
- * Mirrored policies are divided by the primary's regions, and each of this cluster's needs its own. `lostUntilMs`: the
- * primary may have served until then, with changes that the position lacks.
+ * Mirrored policies are divided by the primary's regions, and each of this cluster's needs its own. `untilMs`: the
+ * primary may have served until then, with changes that the position lacks unless `isComplete`. Later writes are dated
+ * after it.
  */
-async function fitPolicies(site: LocalSite, lostUntilMs: number | undefined): Promise<void> {
+async function fitPolicies(site: LocalSite, untilMs: number, isComplete = false): Promise<void> {
   const { client, calls, call } = site;
   const { prefix } = ROW_KINDS.policies;
   const rows = await calls.allRows(prefix, ALL_KEYS, call);
   const parts = rows.flatMap((row) => (row.kind === "put" ? PolicyParts.decode(row.value).parts : []));
-  const fromMs = Math.floor(wholePosition(site).earliestMs);
-  const gap = lostUntilMs === undefined ? undefined : { fromMs, untilMs: Math.ceil(lostUntilMs) };
+  const fromMs = Math.floor(isComplete ? untilMs : wholePosition(site).earliestMs);
+  const gap = { fromMs, untilMs: Math.ceil(untilMs) };
   await policyCallsOf(client).restore(parts, gap, call);
 }
 
@@ -120,7 +129,7 @@ export async function finishPromotion(site: LocalSite): Promise<void> {
   const { sequenceFloor, timestampMs, epoch } = wholePosition(site);
   const { handover, sinceMs, margins = { revision: 0, sequence: 0 } } = currentEpoch(record);
   await site.setMode(FenceMode.FENCE_CLOSED);
-  await fitPolicies(site, handover === undefined ? sinceMs : undefined);
+  await fitPolicies(site, sinceMs, handover !== undefined);
   await client.raiseCounters({
     ...call,
     revision: record.promotedRevision,

@@ -52,7 +52,8 @@ export interface MultiKeyCalls {
    */
   deleteAll(keys: readonly Key[], options?: CallOptions): Promise<void>;
   /**
-   * Deletes a range, atomically per region, not across. It deletes nothing if a part is outside the user's grants.
+   * Deletes a range, atomically per region, not across. Where keys have history, a region deletes 1,024 keys or 7 MiB
+   * at a time. It deletes nothing if a part is outside the user's grants.
    * Rejects with INVALID_ARGUMENT for a bound that is empty or undefined, and for a range with an open end unless it
    * has `all: true`.
    */

@@ -9,6 +9,7 @@ import {
   type KeyRange,
 } from "@rhea/common";
 import {
+  userKeyOf,
   CommandKind,
   Fence,
   Mirror,
@@ -152,7 +153,7 @@ export class RoutedStandbyCalls implements StandbyCalls {
   }
 
   async mirror(rows: readonly StoredRow[], header: Omit<Mirror, "block">, options: CallOptions): Promise<void> {
-    let pieces = rows.map((row) => ({ start: row.key.slice(1), row }));
+    let pieces = rows.map((row) => ({ start: userKeyOf(row.key), row }));
     const work: FanOutWork<(typeof pieces)[number]> = {
       name: "mirror",
       command: (part) => ({

@@ -42,6 +42,7 @@ export async function claimedPrefixes(client: Pick<RheaClient, "iterator">): Pro
 
 async function isUsed(client: RheaClient, prefix: string): Promise<boolean> {
   if ((await client.scan({ prefix, limit: 1 })).length > 0) return true;
-  for (const rows of [client.locks({ prefix }), client.sequences({ prefix })]) for await (const _ of rows) return true;
+  for (const rows of [client.locks({ prefix }), client.sequences({ prefix }), client.scanHistory({ prefix })])
+    for await (const _ of rows) return true;
   return false;
 }

@@ -5,7 +5,7 @@
  */
 import type { RangeState } from "@rhea/backup";
 import { isInRange, type KeyRange } from "@rhea/common";
-import { rowPrefixes } from "@rhea/proto";
+import { userKeyOf, rowPrefixes } from "@rhea/proto";
 import type { RunningStore } from "@rhea/store";
 import type { SimStore } from "../world/sim-store.js";
 
@@ -30,7 +30,7 @@ interface AppliedState extends KeyRange {
   readonly rows: ReadonlyMap<string, Buffer>;
 }
 
-const holds = ({ start, end }: KeyRange, engineKey: string): boolean => isInRange(engineKey.slice(1), start, end);
+const holds = ({ start, end }: KeyRange, engineKey: string): boolean => isInRange(userKeyOf(engineKey), start, end);
 
 export class AppliedStates {
   readonly #now: () => number;

@@ -1,32 +1,19 @@
 /** Compares histories and rollbacks with a model, through splits, merges, kills, trimming and a restore. */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { mock } from "node:test";
-import { ChainWriter, applyRestore, cutSource, inspectTarget, planRestore } from "@rhea/backup";
-import { memoryObjectStore, memoryScratch, objectCodec } from "@rhea/backup";
-import { createClient, type RheaClient } from "@rhea/client";
+import type { RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { policyCallsOf } from "@rhea/proto";
-import { compileProcedures } from "@rhea/store";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
-import { finishCall, regionsOf } from "../merges/merge-context.js";
-import { createSimContext } from "../world/context.js";
-import { compareReplicas, isConverged } from "../world/invariants.js";
-import { processEnvironment } from "../world/process-environment.js";
-import { mayTakeDown, powerFailure, randomLeader } from "../world/sim-cluster.js";
-import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
+import { finishCall } from "../merges/merge-context.js";
 import { HistoryModel } from "./model.js";
+import { LIMIT_MS, backUp, injectFault, restoreInto, settle, start, type World } from "./testing/world.js";
 
-/** The log is short, so a store that was down needs snapshots. */
-const RAFT = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 8 };
 /** Stores' clocks are off by up to 5 s and drift, so the time of a step is this far from all writes. */
 const PAUSE_MS = 9_000;
-const LIMIT_MS = 600_000;
 const [STEPS, VERSIONS] = [24, 5];
 /** Some keys begin with others. */
 const KEYS = ["a", "a\0", "a/1", "b", "c", "c/1", "c/2", "d", "e", "f"].map((name) => `t/${name}`);
-const SET = `export const name = "set"; export const version = 1;
-export function run(keys, value) { for (const key of keys) key.put(value); }`;
 
 const text = (value: Buffer | undefined) => value?.toString();
 const orUnknown = <T>(call: Promise<T>) =>
@@ -34,36 +21,6 @@ const orUnknown = <T>(call: Promise<T>) =>
     assert.equal(RheaError.from(error).code, "HISTORY_UNAVAILABLE", String(error));
     return null;
   });
-
-async function start(seed: number, clusterId: number) {
-  const sim = { ...createSimContext(seed), wallOffsetMs: (clusterId - 1) * 3_600_000 };
-  const procedures = () => compileProcedures([{ file: "set.js", text: SET }]);
-  const options = { storeCount: 4, raft: RAFT, clusterId, procedures, awaitRestore: () => clusterId > 1 };
-  const cluster = await startSmallCluster(sim, options);
-  const env = processEnvironment(cluster, "c");
-  return { cluster, env, kv: createClient({ pd: cluster.pd, timeoutMs: 120_000 }, env) };
-}
-type World = Awaited<ReturnType<typeof start>>;
-
-function injectFault(cluster: SmallCluster): void {
-  const { random, admin, stores } = cluster;
-  const regionId = cluster.pickAny(regionsOf(cluster))?.regionId ?? 0;
-  const ignore = (call: Promise<unknown>) => void call.catch(() => undefined);
-  const split = () => {
-    const splitKey = random.pick(KEYS);
-    const holder = regionsOf(cluster).findLast(({ start }) => start < splitKey);
-    ignore(admin.addOperation({ kind: "split", regionId: holder?.regionId ?? 0, splitKey }));
-  };
-  const kill = () => {
-    const store = randomLeader(cluster)?.store;
-    if (!mayTakeDown(cluster) || store === undefined) return;
-    store.crash();
-    store.startLater(10, 30_000);
-  };
-  const move = () =>
-    ignore(admin.addOperation({ kind: "transfer-leader", regionId, storeId: random.pick(stores()).storeId }));
-  random.pick([split, split, () => ignore(admin.merge(regionId)), kill, move, () => powerFailure(cluster)])();
-}
 
 /** Makes one write of a random kind. */
 async function write({ kv, cluster: { random }, env }: World, model: HistoryModel): Promise<void> {
@@ -147,7 +104,7 @@ async function runSteps(world: World, model: HistoryModel, times: Date[], count:
   const { kv, cluster, env } = world;
   for (const end = times.length + count; times.length < end;) {
     model.step = times.length;
-    cluster.later(0, 30, () => injectFault(cluster));
+    cluster.later(0, 30, () => injectFault(cluster, KEYS));
     const step = times.length - 1 - cluster.random.int(3);
     if (times[step] !== undefined && cluster.random.int(3) === 0) await rollBack(kv, model, times[step], step);
     for (let left = cluster.random.int(4); left > 0; left--) await write(world, model);
@@ -157,48 +114,6 @@ async function runSteps(world: World, model: HistoryModel, times: Date[], count:
     await sleep(env.scheduler, PAUSE_MS);
     if (times.length % 3 === 0) await compare(kv, model, times);
   }
-}
-
-async function settle({ cluster }: World): Promise<void> {
-  cluster.heal();
-  await cluster.until("the replicas do not converge", () => isConverged(cluster.stores()));
-  await cluster.until("the replicas are not compared", () => compareReplicas(cluster.stores()));
-  assert.deepEqual(cluster.violations, []);
-}
-
-/** With `afterBackup`, a first run of the restore is left unfinished. */
-async function restoreInto({ cluster, env }: World, source: World, afterBackup?: () => Promise<void>): Promise<void> {
-  const repository = { store: memoryObjectStore(), codec: objectCodec() };
-  const writer = new ChainWriter({
-    repository,
-    cuts: cutSource({ admin: source.kv.admin, env: source.env }),
-    env: source.env,
-  });
-  await finishCall(source.cluster, LIMIT_MS, writer.round());
-  const options = { pd: cluster.pd, forRestore: true, timeoutMs: 60_000 };
-  const client = createClient(options, env);
-  const dependencies = {
-    repository,
-    client,
-    scratch: memoryScratch(),
-    nowMs: () => env.clock.wallMs(),
-    sleep: (ms: number) => sleep(env.scheduler, ms),
-    startPhase: () => () => undefined,
-  };
-  const restore = async (isInterrupted = false) => {
-    const request = { selector: {}, scope: { kind: "cluster" }, onConflict: "replace" } as const;
-    const plan = await planRestore(dependencies, request, await inspectTarget(client, request.scope));
-    const fenced = createClient({ ...options, restoreEpoch: plan.target.epoch }, env);
-    if (isInterrupted) mock.method(fenced.admin, "endRestore", () => Promise.resolve());
-    await applyRestore({ ...dependencies, client: fenced }, plan);
-  };
-  if (afterBackup !== undefined)
-    await finishCall(
-      cluster,
-      LIMIT_MS,
-      afterBackup().then(() => restore(true)),
-    );
-  await finishCall(cluster, LIMIT_MS, restore());
 }
 
 async function runWorld(seed: number): Promise<void> {
@@ -216,7 +131,7 @@ async function runWorld(seed: number): Promise<void> {
   await finishCall(first.cluster, 3_000_000, begin());
   await settle(first);
   const second = await start(seed + 1, 2);
-  await restoreInto(second, first);
+  await restoreInto(second, await backUp(first));
   const goOn = compare(second.kv, model, times).then(() => runSteps(second, model, times, STEPS / 4));
   await finishCall(second.cluster, 3_000_000, goOn);
   await settle(second);
@@ -231,7 +146,10 @@ describe("the history of keys in a simulated cluster @slow", function () {
     const finish = <T>(call: Promise<T>) => finishCall(world.cluster, LIMIT_MS, call);
     await finish(policies.set({ ...name, history: { versions: VERSIONS, maxAgeMs: 86_400_000 } }));
     await finish(world.kv.put("t/a", "1"));
-    await restoreInto(world, world, () => policies.set(name));
+    const repository = await backUp(world);
+    await finish(policies.set(name));
+    await restoreInto(world, repository, { isInterrupted: true });
+    await restoreInto(world, repository);
     await world.cluster.queue.runUntil(world.cluster.queue.nowMs + 30_000);
     assert.ok(await finish(policies.has(name)));
   });

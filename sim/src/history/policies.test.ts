@@ -1,49 +1,16 @@
 /** Single cases of history and rules on real stores, in virtual time. */
 import assert from "node:assert/strict";
 import { mock } from "node:test";
-import { createClient } from "@rhea/client";
 import type { RheaError } from "@rhea/common";
 import { APPLIER, POLICY_LIMITS, inventoryKey, policyCallsOf, type KeyPolicyInit } from "@rhea/proto";
-import { compileProcedures } from "@rhea/store";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
-import { finishCall, splitAt } from "../merges/merge-context.js";
+import { splitAt } from "../merges/merge-context.js";
 import { destroy, pass, reports, run, start } from "../standby/scenario-steps.js";
-import { createSimContext } from "../world/context.js";
-import { processEnvironment } from "../world/process-environment.js";
-import { startSmallCluster } from "../world/small-cluster.js";
+import { SKEW_MS, contextOf, rowsOf, startWorld } from "./testing/one-store.js";
 
-const RAFT = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
-const SET = `export const name = "set", version = 1; export function run(keys, value) { for (const key of keys) key.put(value); }`;
 const HISTORY = { versions: 10, maxAgeMs: 3_600_000 };
 const PERCENT = { keys: "*.percent", schema: JSON.stringify({ type: "integer", maximum: 100 }) };
 const [REFUSED, UNKNOWN] = [{ code: "POLICY_VIOLATION" }, { code: "HISTORY_UNAVAILABLE" }];
-/** More than stores' clocks are off. */
-const SKEW_MS = 8_000;
-
-const contextOf = (cluster: Awaited<ReturnType<typeof startSmallCluster>>) =>
-  [...cluster.stores()[0]!.engine!.internals()][0]!.context;
-
-async function startWorld(policy: KeyPolicyInit) {
-  const procedures = () => compileProcedures([{ file: "set.js", text: SET }]);
-  const options = { storeCount: 1, settings: { replicas: 1 }, raft: RAFT, procedures };
-  const cluster = await startSmallCluster(createSimContext(1), options);
-  const env = processEnvironment(cluster, "c");
-  const kv = createClient({ pd: cluster.pd, timeoutMs: 50_000 }, env);
-  const finish = <T>(call: Promise<T>) => finishCall(cluster, 60_000, call);
-  const set = (changed: KeyPolicyInit) => finish(policyCallsOf(kv).set({ prefix: "t/", name: "flags", ...changed }));
-  const wait = (ms: number) => cluster.queue.runUntil(cluster.queue.nowMs + ms);
-  /** A time between the writes before and after it. */
-  const mark = async () => {
-    await wait(SKEW_MS);
-    const time = new Date(env.clock.wallMs());
-    await wait(SKEW_MS);
-    return time;
-  };
-  const values = async (key: string) => (await finish(kv.history(key))).map(({ value }) => value?.toString());
-  await set(policy);
-  assert.ok(await splitAt(cluster, "t/m"));
-  return { cluster, kv, finish, set, wait, mark, values };
-}
 
 describe("policies in a simulated cluster @slow", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
@@ -139,9 +106,9 @@ describe("policies in a simulated cluster @slow", function () {
     const existed = await mark();
     await finish(kv.delete("t/a"));
     assert.deepEqual([await values("t/a"), String(await finish(kv.getAt("t/a", existed)))], [[undefined, "1"], "1"]);
+    await wait(80_000);
+    assert.deepEqual(await rowsOf(cluster), []);
     await set({ history: HISTORY });
-    await wait(150_000);
-    assert.equal(contextOf(cluster).overlay.get("ht/a"), undefined);
     await assert.rejects(finish(kv.getAt("t/a", existed)), UNKNOWN);
     await assert.rejects(finish(kv.planRollback({ prefix: "t/", at: existed })), UNKNOWN);
   });
@@ -274,34 +241,37 @@ describe("policies in a simulated cluster @slow", function () {
 
   it("keep the last replaced value whatever its size, and older ones within a limit", async () => {
     const { kv, finish, values } = await startWorld({ history: HISTORY });
-    for (const bytes of [10, 600_000, 600_000, 10]) await finish(kv.put("t/a", "x".repeat(bytes)));
+    for (const [at, bytes] of [10, 600_000, 600_000, 10].entries()) await finish(kv.put("t/a", `${at}`.repeat(bytes)));
     assert.deepEqual(
       (await values("t/a")).map((value) => value?.length),
       [10, 600_000, undefined, undefined],
     );
-    for (const bytes of [6 << 20, 6 << 20]) await finish(kv.put("t/b", "x".repeat(bytes)));
+    for (const letter of "xy") await finish(kv.put("t/b", letter.repeat(6 << 20)));
     assert.deepEqual(
       (await values("t/b")).map((value) => value?.length),
       [6 << 20, 6 << 20],
     );
   });
 
-  it("record a large range deletion, which is too large to roll back, and refuse one that they cannot record", async () => {
-    const { kv, finish, set, mark, values } = await startWorld({});
-    const fill = (prefix: string, length: number) =>
-      finish(kv.putAll(Array.from({ length }, (_, at) => ({ key: `${prefix}${at}`, value: "1" }))));
-    await fill("t/a", 5_000);
-    await fill("t/b", POLICY_LIMITS.deletedRange.keys + 1);
-    await set({ history: HISTORY });
+  it("record a large range deletion in several entries, and spend none on a range without history", async () => {
+    const { cluster, kv, finish, set, mark, values } = await startWorld({});
+    const count = 2 * POLICY_LIMITS.deletedAtOnce.keys + 1;
+    const fill = (prefix: string) =>
+      finish(kv.putAll(Array.from({ length: count }, (_, at) => ({ key: `${prefix}${at}`, value: "1" }))));
+    const revisionsOf = async (prefix: string) => {
+      const region = contextOf(cluster).ranges.find(prefix)!;
+      const before = region.revision;
+      await finish(kv.deleteRange({ prefix }));
+      assert.deepEqual(await finish(kv.scan({ prefix })), []);
+      return region.revision - before;
+    };
+    for (const prefix of ["t/a/kept/", "t/b/plain/"]) await fill(prefix);
+    for (const prefix of ["t/a/kept/", "t/b/kept/"]) await set({ prefix, history: HISTORY });
     const full = await mark();
-    await assert.rejects(finish(kv.deleteRange({ prefix: "t/b" })), {
-      code: "BATCH_TOO_LARGE",
-      message: /has history/,
-    });
-    await finish(kv.deleteRange({ prefix: "t/a" }));
-    assert.deepEqual([await values("t/a4999"), await values("t/b0")], [[undefined, "1"], ["1"]]);
-    assert.equal((await finish(Array.fromAsync(kv.scanAt(full, { prefix: "t/a" })))).length, 5_000);
-    await assert.rejects(finish(kv.planRollback({ prefix: "t/a", at: full })), { code: "BATCH_TOO_LARGE" });
+    assert.deepEqual([await revisionsOf("t/a/"), await revisionsOf("t/b/")], [3, 1]);
+    assert.deepEqual(await values("t/a/kept/999"), [undefined, "1"]);
+    assert.equal((await finish(Array.fromAsync(kv.scanAt(full, { prefix: "t/a/kept/" })))).length, count);
+    await assert.rejects(finish(kv.planRollback({ prefix: "t/a/kept/", at: full })), { code: "BATCH_TOO_LARGE" });
   });
 
   it("hold on a promoted standby, whose regions differ from the primary's", async () => {

@@ -58,6 +58,7 @@ export const COMMANDS: Readonly<Record<keyof typeof CommandKind, "always" | "if 
   CMD_QUARANTINE: "if denied",
   CMD_EXPIRE_SESSIONS: "if denied",
   CMD_SWEEP: "if denied",
+  CMD_TRIM_HISTORY: "if denied",
   CMD_KEEP_CHANGES: "if denied",
   CMD_KEYSPACE: "if denied",
 };

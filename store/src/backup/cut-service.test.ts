@@ -143,7 +143,7 @@ describe("a store's cuts", () => {
   it("replace the whole region if its changes are evicted after the cut", async () => {
     await cut();
     for (const chunk of stores.replica(1, 1).changedKeys.history(1).chunks) chunk.evict();
-    assert.deepEqual(await read(1, 0), ["-[d,e) da=1 -[e,f) -[h,i) -[k,l) -[p,q) -[s,t) -[t,u) -[x,y)"]);
+    assert.deepEqual(await read(1, 0), ["-[d,e) da=1 -[e,f) -[h,i) -[k,l) -[p,q) -[s,t) -[t,u) -[v,w) -[x,y)"]);
   });
 
   it("send large regions in several blocks, and never skip one", async () => {

@@ -14,6 +14,7 @@ import { DiskReservations } from "../base/disk-reservations.js";
 import { DiskSpaceMonitor } from "../base/disk-space.js";
 import type { EngineParts } from "./engine-parts.js";
 import { PeerDestroyer } from "../peers/peer-destroyer.js";
+import { HistoryTrimmer } from "../maintenance/history-trimmer.js";
 import { SizeChecker } from "../maintenance/size-checker.js";
 import { UsageMeter } from "../maintenance/usage-meter.js";
 import { BUSY_REASONS, listUnverified } from "../peers/summaries.js";
@@ -52,6 +53,7 @@ export class BackgroundTasks {
   readonly expiryIndexes: ExpiryIndexes;
   readonly #indexBuilder: IndexBuilder;
   readonly #sweeper: Sweeper;
+  readonly #trimmer: HistoryTrimmer;
   readonly #upgradeComparisons: UpgradeComparisons;
   readonly #parts: EngineParts;
   readonly #store: Store;
@@ -90,6 +92,7 @@ export class BackgroundTasks {
     this.sizeChecker = new SizeChecker(options.env);
     this.usageMeter = new UsageMeter(options.env);
     this.#sweeper = new Sweeper(options.env);
+    this.#trimmer = new HistoryTrimmer(options.env);
     this.expiryIndexes = new ExpiryIndexes(options.kv, overlay);
     this.#indexBuilder = new IndexBuilder({ ...options, overlay, indexes: this.expiryIndexes, regions: table.regions });
     const compared = {
@@ -204,6 +207,7 @@ export class BackgroundTasks {
       this.transactions.resolver.tick(unfenced);
       this.#indexBuilder.tick(regions);
       this.#sweeper.tick(regions);
+      void this.#trimmer.tick(unfenced);
       this.tombstones.tick();
       onTick();
       this.#scheduleTick(onTick);

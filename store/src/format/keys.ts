@@ -1,14 +1,16 @@
 /**
- * The key layout in the storage engine (docs/internals/formats.md): one namespace byte, then the user key. Keys carry
+ * The key layout in the storage engine (docs/internals/formats.md): one namespace byte, then the user key, which
+ * `userKeyOf` finds. Keys carry
  * no region id, so a split moves no data. Store-local keys use big-endian ids.
  */
 import { prefixRange, type KeyRange } from "@rhea/common";
-import { ROW_KINDS } from "@rhea/proto";
+import { ROW_KINDS, engineRange } from "@rhea/proto";
 
 /** The store's own records. */
 const LOCAL = "L";
 export const DATA = ROW_KINDS.values.prefix;
 export const HISTORY = ROW_KINDS.history.prefix;
+export const VERSIONS = ROW_KINDS.versions.prefix;
 export const POLICIES = ROW_KINDS.policies.prefix;
 export const LOCKS = ROW_KINDS.locks.prefix;
 export const SEQUENCES = ROW_KINDS.sequences.prefix;
@@ -72,7 +74,7 @@ function idAt(key: string, at: number): number {
 
 /** A user range [start, end) within a namespace; an empty `end` is the end of the namespace. */
 export function namespaceRange(namespace: string, start: string, end: string): KeyRange {
-  return { start: namespace + start, end: end === "" ? prefixRange(namespace).end : namespace + end };
+  return engineRange(namespace, { start, end });
 }
 
 /** Key of a region's record. */

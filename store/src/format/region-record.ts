@@ -11,6 +11,10 @@ import type { MergeState } from "./merge-state.js";
 const VERSION = 1;
 /** An apply state of this version ends with a sequence floor. */
 const VERSION_WITH_FLOOR = 2;
+/** One of this version is a history clock, and then an apply state of another version. */
+const VERSION_WITH_CLOCK = 3;
+const CLOCK_FIELDS = ["timeMs", "skippedFromMs", "skippedUntilMs", "settledAtMs"] as const;
+const CLOCK_BYTES = 8 * CLOCK_FIELDS.length;
 
 /**
  * The stored description of a region's local replica. Except for `descriptor` it is JSON, so all field names, including
@@ -91,6 +95,17 @@ export type SizeState = (typeof SIZE_STATES)[number];
 /** Follows a size state. Earlier releases stored an error bound in these two numbers, which is never negative. */
 const SAMPLED = -1;
 
+/** The clock that dates the versions of a region's keys, in Unix ms (docs/internals/history.md). */
+export interface HistoryClock {
+  /** Invariant: no later entry gives a version an earlier time, unless it corrects a wrong clock. */
+  readonly timeMs: number;
+  /** The last jump ahead of region time, by downtime or by a wrong clock. */
+  readonly skippedFromMs: number;
+  readonly skippedUntilMs: number;
+  /** Until this time, no version is deleted for its age. */
+  readonly settledAtMs: number;
+}
+
 /**
  * How far a region has applied, and its counters at that point. Snapshot manifests and the records of retained data
  * hold it as JSON, so all its field names are part of the stored format.
@@ -112,6 +127,8 @@ export interface ApplyState {
   readonly earliestExpiry?: number | undefined;
   /** Where a sequence without a row starts; absent: at 0. */
   readonly sequenceFloor?: number | undefined;
+  /** Absent unless the region has had a policy or a history, from level 15. */
+  readonly historyClock?: HistoryClock | undefined;
 }
 
 /** The fields that are stored under another name, at any depth. */
@@ -154,7 +171,13 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
  * parts.
  */
 export function encodeApplyState(state: ApplyState): Buffer {
-  const { earliestExpiry, sizeState, sequenceFloor = 0 } = state;
+  const { earliestExpiry, sizeState, sequenceFloor = 0, historyClock } = state;
+  if (historyClock !== undefined) {
+    const clock = Buffer.allocUnsafe(CLOCK_BYTES);
+    for (const [at, field] of CLOCK_FIELDS.entries()) clock.writeDoubleLE(historyClock[field], 8 * at);
+    const rest = encodeApplyState({ ...state, historyClock: undefined });
+    return withChecksum(Buffer.concat([clock, rest]), VERSION_WITH_CLOCK);
+  }
   const stateAt = earliestExpiry === undefined ? 48 : 56;
   const bytes = Buffer.allocUnsafe(stateAt + (sizeState === undefined ? 0 : 16) + (sequenceFloor === 0 ? 0 : 8));
   bytes.writeDoubleLE(state.index, 0);
@@ -175,6 +198,12 @@ export function encodeApplyState(state: ApplyState): Buffer {
 
 /** Decodes an apply state. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeApplyState(sealedBytes: Buffer): ApplyState {
+  if (sealedBytes[0] === VERSION_WITH_CLOCK) {
+    const whole = verifyChecksum(sealedBytes, "apply state", VERSION_WITH_CLOCK);
+    const fields = CLOCK_FIELDS.map((field, at) => [field, whole.readDoubleLE(8 * at)]);
+    const historyClock = Object.fromEntries(fields) as HistoryClock;
+    return { ...decodeApplyState(whole.subarray(CLOCK_BYTES)), historyClock };
+  }
   const hasFloor = sealedBytes[0] === VERSION_WITH_FLOOR;
   const body = verifyChecksum(sealedBytes, "apply state", hasFloor ? VERSION_WITH_FLOOR : VERSION);
   const bytes = hasFloor ? body.subarray(0, -8) : body;

@@ -3,7 +3,16 @@
  * corruption. It skips rows that await deletion, and verifies only the checksum of some local records.
  */
 import { overlaps, subtractRanges, type Disk, type KeyRange } from "@rhea/common";
-import { KeyHistory, PolicyParts, TxnIntent, TxnRecord, decodeLock, type RowPrefix } from "@rhea/proto";
+import {
+  userKeyOf,
+  KeyVersion,
+  decodeStoredHistory,
+  PolicyParts,
+  TxnIntent,
+  TxnRecord,
+  decodeLock,
+  type RowPrefix,
+} from "@rhea/proto";
 import { readChunks } from "../changelog/change-log.js";
 import { readFeatureLevel } from "../base/feature-level.js";
 import { decodeChangeLog } from "../format/changes.js";
@@ -56,7 +65,8 @@ const ALL = { start: "", end: "" } as const;
 const ROWS: Record<RowPrefix, { name: string; decode: ((value: Buffer) => unknown) | undefined }> = {
   [keys.DATA]: { name: "value", decode: undefined },
   [keys.KEYSPACES]: { name: "keyspace's row", decode: undefined },
-  [keys.HISTORY]: { name: "key's history", decode: (value) => KeyHistory.decode(value) },
+  [keys.HISTORY]: { name: "key's history", decode: decodeStoredHistory },
+  [keys.VERSIONS]: { name: "version", decode: (value) => KeyVersion.decode(value) },
   [keys.POLICIES]: { name: "policy", decode: (value) => PolicyParts.decode(value) },
   [keys.LOCKS]: { name: "lock", decode: decodeLock },
   [keys.SEQUENCES]: { name: "sequence", decode: decodeSequence },
@@ -150,8 +160,8 @@ async function checkRows({ kv, findings, checked }: Check, { start, end, subject
     const { name } = ROWS[namespace];
     await findings.scan(subject, kv, keys.namespaceRange(namespace, start, end), (row) => {
       checked.rows++;
-      if (subject.kind === "stray") findings.add(subject, `a ${name} belongs to no region`, row.key.slice(1));
-      else if (!isValid(namespace, row)) findings.add(subject, `a ${name} is damaged`, row.key.slice(1));
+      if (subject.kind === "stray") findings.add(subject, `a ${name} belongs to no region`, userKeyOf(row.key));
+      else if (!isValid(namespace, row)) findings.add(subject, `a ${name} is damaged`, userKeyOf(row.key));
     });
   }
 }

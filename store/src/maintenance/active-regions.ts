@@ -6,10 +6,11 @@ import { CommandKind } from "@rhea/proto";
 import type { Region } from "../region/region.js";
 import { planExpiry, planKeyExpiry } from "../sessions/expiry.js";
 import { execute } from "../region/region-handle.js";
+import { mayHaveHistory } from "./history-trimmer.js";
 
 /**
- * A region stays on the list while it has sessions or a merge to finish. A leader also stays for intents, and for rows
- * or leases that expire. A region comes back when anything of it changes, including its leadership.
+ * A region stays on the list while it has sessions or a merge to finish. A leader also stays for intents, for history,
+ * and for rows or leases that expire. A region comes back when anything of it changes, including its leadership.
  */
 export class ActiveRegions {
   readonly #regions = new Set<Region>();
@@ -31,7 +32,7 @@ export class ActiveRegions {
       if (
         sessions.bytes + sessions.keys.bytes > 0 ||
         mergeState !== undefined ||
-        ((countsTime || !region.intents.isEmpty) && region.isLeader)
+        ((countsTime || !region.intents.isEmpty || mayHaveHistory(region)) && region.isLeader)
       )
         this.#regions.add(region);
     }

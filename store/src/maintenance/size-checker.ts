@@ -6,7 +6,7 @@ import type { Extent } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, createYielder, scanCostMs } from "../base/time-slices.js";
 import { inSlices } from "../kv/engine.js";
-import { isSelected, sampledRanges, totalOf, type WeightedKey } from "../overlay/key-sample.js";
+import { isSelected, keysInRow, sampledRanges, totalOf, type WeightedKey } from "../overlay/key-sample.js";
 import { whyUnsplittable } from "../region/keyspace/unsplittable.js";
 import type { Region } from "../region/region.js";
 import type { ScanKind } from "../region/size/region-size.js";
@@ -100,7 +100,7 @@ export class SizeChecker {
     for (const row of isSampled ? [] : context.sample.keysIn(ranges)) await this.#resample(region, row.key);
     for (const range of ranges) {
       for await (const slice of inSlices(context.overlay.iterate(range), SLICE_ROWS)) {
-        const rows = slice.map(({ key, value }) => ({ key, bytes: key.length + value.length, keys: 1 }));
+        const rows = slice.map(({ key, value }) => ({ key, bytes: key.length + value.length, keys: keysInRow(key) }));
         found = totalOf([found, ...rows]);
         all?.push(...rows);
         for (const { key, bytes } of isSampled ? [] : rows)

@@ -3,9 +3,9 @@ import type { Extent, RegionUsageInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, scanCostMs } from "../base/time-slices.js";
 import { inSlices } from "../kv/engine.js";
-import { isSelected, weightOf } from "../overlay/key-sample.js";
+import { isSelected, keysInRow, weightOf } from "../overlay/key-sample.js";
 import type { Region } from "../region/region.js";
-import { PrefixUsage, rangesOf, usageOf, type CountKind, type UsagePart } from "../region/size/prefix-usage.js";
+import { PrefixUsage, rangesOf, type CountKind, type UsagePart } from "../region/size/prefix-usage.js";
 
 const SLICE_ROWS = 512;
 /** The fixed cost of a count. */
@@ -137,8 +137,8 @@ export class UsageMeter {
           const bytes = key.length + value.length;
           const missed = 1 - (isSelected(key, bytes) ? weightOf(bytes) : 0);
           [found.bytes, found.keys] = [found.bytes + bytes, found.keys + 1];
-          const usage = usageOf(key, { bytes: missed * bytes, keys: missed });
-          [correction.bytes, correction.keys] = [correction.bytes + usage.bytes, correction.keys + usage.keys];
+          correction.bytes += missed * bytes;
+          correction.keys += missed * keysInRow(key);
         }
         await maybeYield();
         if (this.#isClosed) return found;

@@ -5,7 +5,15 @@
  */
 import { createOrderedMap, crc32OfLatin1, type KeyRange } from "@rhea/common";
 import type { Extent } from "@rhea/proto";
-import { KEYSPACES, SAMPLE_RANGE, USER_NAMESPACES, namespaceRange } from "../format/keys.js";
+import {
+  HISTORY,
+  KEYSPACES,
+  POLICIES,
+  SAMPLE_RANGE,
+  USER_NAMESPACES,
+  VERSIONS,
+  namespaceRange,
+} from "../format/keys.js";
 import { decodeJsonRecord, encodeJsonRecord } from "../format/region-record.js";
 import { HEADER_BYTES } from "../format/value-envelope.js";
 import { LARGE_ROW_BYTES, inSlices, type KvEngine } from "../kv/engine.js";
@@ -20,6 +28,12 @@ export const MIN_SAMPLES = 64;
 
 /** An etcd keyspace counts its own rows, and never splits. */
 const NAMESPACES = USER_NAMESPACES.filter((namespace) => namespace !== KEYSPACES);
+
+/** How many keys a row is: history and policies take bytes, but are no keys to their user. */
+export function keysInRow(engineKey: string): 0 | 1 {
+  const prefix = engineKey[0];
+  return prefix === HISTORY || prefix === VERSIONS || prefix === POLICIES ? 0 : 1;
+}
 
 /** An engine key, with the rows that it stands for. */
 export interface WeightedKey extends Extent {
@@ -85,7 +99,8 @@ export class KeySample {
     if (after === before) return undefined;
     this.#remember(key, after);
     this.#overlay.put(SAMPLE_RANGE.start + key, after === 0 ? undefined : encodeJsonRecord(after));
-    return { bytes: after * weightOf(after) - before * weightOf(before), keys: weightOf(after) - weightOf(before) };
+    const keys = keysInRow(key) * (weightOf(after) - weightOf(before));
+    return { bytes: after * weightOf(after) - before * weightOf(before), keys };
   }
 
   /** Call it when all rows of these engine ranges are deleted. */
@@ -97,7 +112,7 @@ export class KeySample {
   keysIn(ranges: readonly KeyRange[]): WeightedKey[] {
     return ranges
       .flatMap(({ start, end }) => this.#sorted.getRange(start, end, false))
-      .map(([key, bytes]) => ({ key, bytes: bytes * weightOf(bytes), keys: weightOf(bytes) }));
+      .map(([key, bytes]) => ({ key, bytes: bytes * weightOf(bytes), keys: keysInRow(key) * weightOf(bytes) }));
   }
 
   #remember(key: string, bytes: number): void {

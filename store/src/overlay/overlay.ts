@@ -28,7 +28,7 @@ import { fillBatch, type LocalRecord } from "./fill-batch.js";
 import { MapLayer, joinLayers, lowerBound, type Layer } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { BatchMarkers } from "./batch-markers.js";
-import { HISTORY, INTENTS, POLICIES, TXN_RECORDS } from "../format/keys.js";
+import { HISTORY, INTENTS, POLICIES, TXN_RECORDS, VERSIONS } from "../format/keys.js";
 
 export type { LocalRecord };
 
@@ -248,7 +248,9 @@ export class Overlay {
       deleted = 0;
     }
     // These namespaces are nearly always empty, and are cleared after the others, which have flushed.
-    const isRare = [HISTORY, POLICIES, INTENTS, TXN_RECORDS].some((namespace) => range.start.startsWith(namespace));
+    const isRare = [HISTORY, VERSIONS, POLICIES, INTENTS, TXN_RECORDS].some((namespace) =>
+      range.start.startsWith(namespace),
+    );
     if (cleared.keys > 0 || !isRare) await this.flush();
     return cleared;
   }

@@ -1,21 +1,21 @@
 /**
  * Applies a range deletion (docs/internals/range-deletion.md). A small range is an ordinary write, and a large one is
- * hidden by a tombstone. Rows are deleted in batches only to give watchers their events. A range with history is always
- * an ordinary write, because each of its values must be kept.
+ * hidden by a tombstone. Rows are deleted in batches only to give watchers their events. Values with history are always
+ * deleted by ordinary writes, because each must be kept, and a large range of them takes several entries.
  *
  * Replicas may choose different methods, because all leave the same visible rows and raise the revision once. A large
  * deletion changes the engine before the applied index moves. After a crash in between, the replica serves no reads
  * until it has applied the entry again.
  */
-import { RheaError, toLatin1 } from "@rhea/common";
-import { POLICY_LIMITS, type Extent } from "@rhea/proto";
+import { RheaError, fromLatin1, intersection, toLatin1, type KeyRange } from "@rhea/common";
+import { POLICY_LIMITS, VERSION_ROWS_LEVEL, type Extent } from "@rhea/proto";
 import { createYielder } from "../base/time-slices.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvRange } from "../kv/engine.js";
 import { MIN_SAMPLES, totalOf } from "../overlay/key-sample.js";
 import type { Region } from "./region.js";
-import type { StateChange } from "./apply/outcome.js";
+import type { Prepared, StateChange } from "./apply/outcome.js";
 import type { EntryCommand } from "./apply/read-entry.js";
 import { HistoryRecorder } from "./history/recorder.js";
 import { keepsHistory } from "./history/versions.js";
@@ -25,12 +25,14 @@ import { deletion, writeRevision } from "./apply/write-revision.js";
 const FEW_BYTES = 256 << 10;
 /** Above this size, watchers get no events. */
 const WATCHED_BYTES = 32 << 20;
+/** An entry of level 14 deletes a range with history at once, and refuses a larger one. */
+const LEVEL_14_LIMIT = { keys: 65_536, bytes: 64 << 20 } as const;
 const SLICE_ROWS = 512;
 /** A scan that takes this long is charged to its user. */
 const SLOW_MS = 50;
 
 /** Resolves to the change that publishes the deletion as the next revision. Throws CORRUPTION. */
-export async function deleteRange(region: Region, entryCommand: EntryCommand): Promise<RheaError | StateChange> {
+export async function deleteRange(region: Region, entryCommand: EntryCommand): Promise<Prepared> {
   const { command, user, pending } = entryCommand;
   const { env, overlay, limits, rangeDeletions, tombstones } = region.context;
   const userKeys = { start: toLatin1(command.key), end: toLatin1(command.endKey) };
@@ -44,8 +46,8 @@ export async function deleteRange(region: Region, entryCommand: EntryCommand): P
       return result;
     });
   if (region.policies.overlapping(userKeys).some(keepsHistory)) {
-    const rows = await scan(() => rowsWithin(region, range, POLICY_LIMITS.deletedRange));
-    return rows === undefined ? tooManyVersions(region) : deleteRows(region, entryCommand, range, rows);
+    const prepared = await scan(() => deleteWithHistory(region, entryCommand, userKeys));
+    if (prepared !== undefined) return prepared;
   }
   if (tombstones.overlaps(range)) await overlay.flush();
   const ordinary = { keys: limits.rangeRows, bytes: FEW_BYTES };
@@ -85,10 +87,33 @@ export async function deleteRange(region: Region, entryCommand: EntryCommand): P
   };
 }
 
+/** Deletes the first rows of a range, and leaves the others to further entries. Undefined if no value has history. */
+async function deleteWithHistory(
+  region: Region,
+  entryCommand: EntryCommand,
+  userKeys: KeyRange,
+): Promise<Prepared | undefined> {
+  const rangeOf = ({ start, end }: KeyRange): KvRange => namespaceRange(DATA, start, end);
+  const range = rangeOf(userKeys);
+  if (entryCommand.featureLevel < VERSION_ROWS_LEVEL) {
+    const rows = await rowsWithin(region, range, LEVEL_14_LIMIT);
+    return rows === undefined ? tooManyVersions(region) : deleteRows(region, entryCommand, range, rows);
+  }
+  let hasHistory = false;
+  for (const part of region.policies.overlapping(userKeys).filter(keepsHistory))
+    hasHistory ||=
+      (await rowsWithin(region, rangeOf(intersection(part, userKeys)), { keys: 0, bytes: 0 })) === undefined;
+  if (!hasHistory) return undefined;
+  const { rows, next } = await firstRows(region, range, POLICY_LIMITS.deletedAtOnce);
+  const end = next?.key ?? range.end;
+  const change = await deleteRows(region, entryCommand, { start: range.start, end }, rows);
+  return end === range.end ? change : { change, rest: { key: fromLatin1(end.slice(1)), openStart: false } };
+}
+
 /** Deletes all rows of the range in one ordinary write. */
 async function deleteRows(
   region: Region,
-  { origin, pending }: EntryCommand,
+  entryCommand: EntryCommand,
   range: KvRange,
   found: readonly KvEntry[],
 ): Promise<StateChange> {
@@ -96,9 +121,9 @@ async function deleteRows(
   const before = region.changes.beginEntry();
   for (const row of found) before?.add(row);
   const rows = found.map(({ key }) => deletion(key));
-  const recorder = HistoryRecorder.for(region, origin, () => found.map(({ key }) => key.slice(DATA.length)));
+  const recorder = HistoryRecorder.for(region, entryCommand, () => found.map(({ key }) => key.slice(DATA.length)));
   await recorder?.readAhead();
-  const history = await recorder?.rowsInSlices(rows, null, pending?.sink);
+  const history = await recorder?.rowsInSlices(rows, null, entryCommand.pending?.sink);
   return (state) => {
     // A state loaded from disk or a snapshot may already lack rows that its next entry deletes, so backups need the
     // whole range.
@@ -110,7 +135,7 @@ async function deleteRows(
 }
 
 function tooManyVersions({ regionId }: Region): RheaError {
-  const { keys, bytes } = POLICY_LIMITS.deletedRange;
+  const { keys, bytes } = LEVEL_14_LIMIT;
   const why = `the range has history, and over ${keys} keys or ${bytes >> 20} MiB in region ${regionId}`;
   return new RheaError("BATCH_TOO_LARGE", `${why}: delete smaller ranges, or turn the history off first`);
 }
@@ -135,16 +160,29 @@ async function fewRows(region: Region, range: KvRange, limit: Extent): Promise<K
 }
 
 /** The visible rows of the range, which are the same on every replica; undefined if they exceed the limit. */
-async function rowsWithin({ context }: Region, range: KvRange, limit: Extent): Promise<KvEntry[] | undefined> {
+async function rowsWithin(region: Region, range: KvRange, limit: Extent): Promise<KvEntry[] | undefined> {
+  const { rows, next } = await firstRows(region, range, limit);
+  return next === undefined ? rows : undefined;
+}
+
+/** The first visible rows of the range. `next`: the row that would exceed the limit. */
+async function firstRows(
+  { context }: Region,
+  range: KvRange,
+  limit: Extent,
+): Promise<{ rows: KvEntry[]; next?: KvEntry }> {
   const maybeYield = createYielder(context.env.clock, context.env.scheduler);
   const rows: KvEntry[] = [];
   let bytes = 0;
   for await (const slice of inSlices(context.overlay.iterate(range), Math.min(limit.keys + 1, 4 * SLICE_ROWS))) {
-    for (const row of slice) bytes += row.value.length;
-    if (rows.push(...slice) > limit.keys || bytes > limit.bytes) return undefined;
+    for (const row of slice) {
+      bytes += row.value.length;
+      if (rows.length === limit.keys || bytes > limit.bytes) return { rows, next: row };
+      rows.push(row);
+    }
     await maybeYield();
   }
-  return rows;
+  return { rows };
 }
 
 async function isWithin({ context }: Region, slices: AsyncIterable<KvEntry[]>, limit: Extent): Promise<boolean> {

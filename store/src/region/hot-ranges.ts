@@ -3,7 +3,7 @@
  * One store-wide countdown picks the samples, so an operation costs a subtraction and an idle region costs nothing.
  */
 import { fromLatin1, type Clock } from "@rhea/common";
-import { loadOf, type HotRangeInit } from "@rhea/proto";
+import { userKeyOf, loadOf, type HotRangeInit } from "@rhea/proto";
 import type { RegionDescriptor } from "../format/descriptor.js";
 
 /** The time for which a region has to be hot is cut into this many windows. */
@@ -102,7 +102,7 @@ export class HotRanges {
   }
 
   #sample({ descriptor }: Sampled, key: string): void {
-    const sample = { of: descriptor, key: key.slice(1) };
+    const sample = { of: descriptor, key: userKeyOf(key) };
     while (this.#untilSample <= 0) {
       if (this.#samples.push(sample) === SAMPLES.most) {
         // Halve the samples by keeping one of each pair, varying which.

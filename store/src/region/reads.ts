@@ -201,10 +201,10 @@ function respondLater(
   region: RegionView,
   pending: PendingRead,
   expiryFilter: ExpiryFilter,
-  result: Promise<ReadResultInit>,
+  result: Promise<ReadResultInit | undefined>,
 ) {
   return result.then(
-    (page) => respondOrWait(region, pending, expiryFilter, page),
+    (page) => page && respondOrWait(region, pending, expiryFilter, page),
     (error: unknown) => fail(region, pending, error),
   );
 }
@@ -270,12 +270,12 @@ function requireReadable(region: RegionView, { read, epoch }: PendingRead): void
   }
 }
 
-/** Undefined: the read waits for a lock, a change or an intent. */
+/** Undefined: the read waits for a lock, a change, a time or an intent. */
 function executeRead(
   region: RegionView,
   pending: PendingRead,
   expiryFilter: ExpiryFilter,
-): ReadResultInit | Promise<ReadResultInit> | undefined {
+): ReadResultInit | Promise<ReadResultInit | undefined> | undefined {
   const { id, read, sink } = pending;
   requireReadable(region, pending);
   if (read.kind === ReadKind.READ_FENCE) return readFence(region);

@@ -20,7 +20,7 @@ import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import type { MergeState } from "../format/merge-state.js";
 import { encodeApplyState, encodeRegionRecord, type RegionFence } from "../format/region-record.js";
-import type { ApplyState, RegionRecord } from "../format/region-record.js";
+import type { ApplyState, HistoryClock, RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { KeySample } from "../overlay/key-sample.js";
 import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
@@ -260,6 +260,10 @@ export class Region implements RegionView, OverlayParticipant {
     return this.#replicated.time;
   }
 
+  get historyClock(): HistoryClock | undefined {
+    return this.#replicated.historyClock;
+  }
+
   get sessions(): ReadonlySessions {
     return this.#replicated.sessions;
   }
@@ -347,9 +351,13 @@ export class Region implements RegionView, OverlayParticipant {
     return this.#clockAdvance.run({ kind: CommandKind.CMD_NOOP });
   }
 
-  /** Takes the timestamp and level of the entry that is about to be applied. `isOwn`: it was proposed here. */
-  beginEntry(timestamp: number, isOwn: boolean, featureLevel = 0): void {
+  /**
+   * Takes the timestamp and level of the entry that is about to be applied. `isOwn`: it was proposed here.
+   * `change` may be stored before the entry counts as applied, so repeating it must change nothing.
+   */
+  beginEntry(timestamp: number, isOwn: boolean, featureLevel = 0, change?: (state: ReplicatedState) => void): void {
     const { time, sessions } = this.#replicated;
+    change?.(this.#replicated);
     time.advance(timestamp, isOwn);
     sessions.keys.migrate(featureLevel, time.timestamp);
   }
@@ -425,6 +433,7 @@ export class Region implements RegionView, OverlayParticipant {
       sizeState: this.size.storedState,
       earliestExpiry: this.expiries.earliest,
       ...(this.sequenceFloor > 0 && { sequenceFloor: this.sequenceFloor }),
+      ...(this.historyClock && { historyClock: this.historyClock }),
     };
   }
 

@@ -6,7 +6,7 @@ import { InvariantError, type Clock } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import type { MergeState } from "../format/merge-state.js";
-import type { ApplyState, RegionFence, RegionRecord } from "../format/region-record.js";
+import type { ApplyState, HistoryClock, RegionFence, RegionRecord } from "../format/region-record.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
 import { checkEpochRises } from "./invariants.js";
 import { PolicyIndex } from "./policies/policy-index.js";
@@ -35,6 +35,7 @@ export class ReplicatedState {
   appliedTerm: number;
   /** Where a sequence without a row starts. */
   sequenceFloor: number;
+  historyClock: HistoryClock | undefined;
   intents: IntentIndex;
   policies: PolicyIndex;
   readonly sessions: RegionSessions;
@@ -53,6 +54,7 @@ export class ReplicatedState {
     this.appliedTerm = applied.term;
     this.#revision = applied.revision;
     this.sequenceFloor = applied.sequenceFloor ?? 0;
+    this.historyClock = applied.historyClock;
     this.intents = intents ?? new IntentIndex();
     this.policies = policies ?? new PolicyIndex();
     this.sessions = sessions;

@@ -4,7 +4,17 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandResult, MAX_SPLIT_CHILDREN, type Command, type RowPrefix } from "@rhea/proto";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
-import { DATA, HISTORY, INTENTS, KEYSPACES, LOCKS, POLICIES, SEQUENCES, TXN_RECORDS } from "../format/keys.js";
+import {
+  DATA,
+  HISTORY,
+  INTENTS,
+  KEYSPACES,
+  LOCKS,
+  POLICIES,
+  SEQUENCES,
+  TXN_RECORDS,
+  VERSIONS,
+} from "../format/keys.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
 import { whyUnsplittable } from "./keyspace/unsplittable.js";
 import { refused, type Outcome } from "./apply/outcome.js";
@@ -29,6 +39,7 @@ const DIVIDE_ROWS: Record<RowPrefix, typeof copyRangeIntents | undefined> = {
   [DATA]: undefined,
   [KEYSPACES]: undefined,
   [HISTORY]: undefined,
+  [VERSIONS]: undefined,
   [POLICIES]: dividePolicies,
   [LOCKS]: undefined,
   [SEQUENCES]: undefined,

@@ -4,7 +4,7 @@
  */
 import type { RheaError, KeyRange, KeyedQueue } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
-import type { RegionFence } from "../format/region-record.js";
+import type { HistoryClock, RegionFence } from "../format/region-record.js";
 import type { ReadonlyChanges } from "./watch/region-changes.js";
 import type { WatchWaits } from "./watch/watch-waits.js";
 import type { RegionState, StoreEnvironment, StoreLimits } from "../base/api.js";
@@ -27,7 +27,7 @@ import type { PolicyEnforcer } from "./policies/enforcer.js";
 import type { ReadonlyPolicies } from "./policies/policy-index.js";
 import type { SharedProposal } from "./shared-proposal.js";
 import type { ReadonlyRegionTime } from "./region-time.js";
-import type { PendingRead } from "./reply-sink.js";
+import type { PendingCommand, PendingRead } from "./reply-sink.js";
 import type { ReadonlyIntents } from "./transactions/intent-index.js";
 import type { Reservations } from "./transactions/reservations.js";
 import type { IntentWaitQueue } from "./transactions/wait-queue.js";
@@ -80,6 +80,7 @@ export interface RegionView extends RangeHolder {
   readonly isCatchingUp: boolean;
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: ReadonlyRegionTime;
+  readonly historyClock: HistoryClock | undefined;
   readonly revision: number;
   /** Whether a range deletion has removed its rows, and is about to raise the revision. */
   readonly isAheadOfRevision: boolean;
@@ -91,7 +92,7 @@ export interface RegionView extends RangeHolder {
   readonly intents: ReadonlyIntents;
   readonly policies: ReadonlyPolicies;
   readonly intentWaits: IntentWaitQueue;
-  readonly proposals: { stopLingering(): void };
+  readonly proposals: { stopLingering(): void; submit(pending: PendingCommand, epoch: undefined): void };
   readonly lockWaits: LockWaits;
   readonly reservations: Reservations;
   readonly changes: ReadonlyChanges;

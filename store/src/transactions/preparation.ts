@@ -41,7 +41,7 @@ export class Preparation {
   async run(send: Send): Promise<TxnStepInit> {
     const digests = [...this.#digests.values()];
     const values: TxnValue[] = [];
-    let bytes = 0;
+    let [bytes, historyMs] = [0, 0];
     while (this.#unprepared.length > 0) {
       for await (const result of send([...this.#unprepared])) {
         const part = TxnResult.decode(result.value ?? EMPTY_BYTES);
@@ -49,6 +49,7 @@ export class Preparation {
           const failed = part.failedEntry === null ? undefined : this.#unprepared[part.failedEntry];
           return { failure: TxnFailure.TXN_CHECK_FAILED, failedEntry: failed && this.#operations.indexOf(failed) };
         }
+        historyMs = Math.max(historyMs, part.historyMs);
         values.push(...part.values);
         for (const { value } of part.values) bytes += value?.length ?? 0;
         if (bytes > TRANSACTION_LIMITS.resultBytes) return { failure: TxnFailure.TXN_RESULT_TOO_LARGE };
@@ -58,7 +59,7 @@ export class Preparation {
         break;
       }
     }
-    return { tokens: this.#tokens, values, ranges: digests.map((digest) => digest.summary()) };
+    return { tokens: this.#tokens, values, historyMs, ranges: digests.map((digest) => digest.summary()) };
   }
 
   /** Takes one region's result, and returns what is left of its range checks. */

@@ -58,7 +58,7 @@ function isIdle(region: RegionView, context: ScheduleContext): boolean {
  */
 function fitsTogether(source: RegionView, target: RegionView, { view }: ScheduleContext): boolean {
   return (
-    source.approximateKeys === 0 ||
+    source.approximateKeys + source.approximateSize === 0 ||
     (source.approximateSize + target.approximateSize <= view.settings.regionMaxBytes * FILL_RATIO &&
       source.approximateKeys + target.approximateKeys <= view.settings.regionMaxKeys * FILL_RATIO)
   );

@@ -13,6 +13,7 @@ import { SLICE_MS, nextTurn } from "../../base/time-slices.js";
 import { touchedKeys } from "../commands/command-range.js";
 import { isKeyspaceCommand, needsOwnEntry, passesFence } from "../commands/table.js";
 import { epochError, fencedError, frozenError } from "../epoch-errors.js";
+import { advanceHistoryTime } from "../history/entry-time.js";
 import { ENTRY_KEYS } from "../proposals.js";
 import type { Region } from "../region.js";
 import { ProposedEntry } from "../reply-sink.js";
@@ -63,8 +64,10 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   const [first] = entryCommands;
   // A frozen merge source must not change, not even its clock: its replicas are at different applied indexes when the
   // merge commits.
-  if (!region.isFrozen) region.beginEntry(timestamp, proposed !== undefined, first?.featureLevel);
-  else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK)
+  if (!region.isFrozen) {
+    const advance = advanceHistoryTime(region, timestamp, entryCommands);
+    region.beginEntry(timestamp, proposed !== undefined, first?.featureLevel, advance);
+  } else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK)
     return finish({ respond: () => proposed?.fail(frozenError(region)) });
   if (region.isFenced && !entryCommands.every(({ command }) => passesFence(command)))
     return finish({ respond: () => proposed?.fail(fencedError()) });

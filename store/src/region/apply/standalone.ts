@@ -8,10 +8,11 @@ import { needsOwnEntry, type StandaloneKind } from "../commands/table.js";
 import { deleteRange } from "../delete-range.js";
 import { epochError, keyError, mergingError } from "../epoch-errors.js";
 import { findExpired } from "../expiry/sweep-step.js";
-import { preparePurge, prepareRestoreHistory } from "../history/edit-history.js";
+import { preparePurge, prepareRestoreHistory, prepareTrim } from "../history/edit-history.js";
 import { HistoryRecorder } from "../history/recorder.js";
 import { APPLY_MERGE } from "../merge/apply-merge.js";
-import { prepareFinishPolicies, prepareRestorePolicy, prepareSetPolicy } from "../policies/change-policies.js";
+import { finishPolicies, setPolicy } from "../history/policy-changes.js";
+import { prepareRestorePolicy } from "../policies/change-policies.js";
 import { isCheckedFor } from "../proposals.js";
 import { prepareRaise } from "../raise.js";
 import type { Region } from "../region.js";
@@ -20,7 +21,7 @@ import { prepareFence } from "../standby/fence.js";
 import { prepareMirror } from "../standby/mirror.js";
 import { deferOrReject, unlockedRows } from "../transactions/apply-guards.js";
 import { prepareQuarantine, prepareVerify } from "../verify/apply-verify.js";
-import { NO_CHANGE, refused, type Outcome, type StateChange } from "./outcome.js";
+import { NO_CHANGE, continued, refused, type Outcome, type Prepared, type StateChange } from "./outcome.js";
 import type { EntryCommand } from "./read-entry.js";
 import { applied, prepareLargeCommand, respondFromSession } from "./user-commands.js";
 import { deletion, writeRevision } from "./write-revision.js";
@@ -44,15 +45,14 @@ export function prepareStandalone(
 
 type Handler = (region: Region, entryCommand: EntryCommand, index: number) => Outcome | Promise<Outcome>;
 
-type Prepared = RheaError | StateChange;
-
 /** A handler whose `prepare` gives a refusal, or a change that the client's session then records. */
 function withSession(
   prepare: (region: Region, entryCommand: EntryCommand, index: number) => Prepared | Promise<Prepared>,
 ): Handler {
   return async (region, entryCommand, index) => {
     const change = await prepare(region, entryCommand, index);
-    return change instanceof RheaError ? refused(entryCommand.pending, change) : applied(region, entryCommand, change);
+    if (change instanceof RheaError) return refused(entryCommand.pending, change);
+    return "rest" in change ? continued(region, entryCommand.pending, change) : applied(region, entryCommand, change);
   };
 }
 
@@ -76,25 +76,24 @@ const HANDLERS: Record<StandaloneKind, Handler> = {
     ),
   [CommandKind.CMD_SWEEP]: withSession(prepareSweep),
   [CommandKind.CMD_DELETE_RANGE]: withSession(deleteRange),
-  [CommandKind.CMD_SET_POLICY]: withSession((region, { command, origin }) =>
-    prepareSetPolicy(region, command, origin?.timeMs ?? 0),
-  ),
+  [CommandKind.CMD_SET_POLICY]: withSession(setPolicy),
   [CommandKind.CMD_RESTORE_POLICY]: withSession((region, { command }) => prepareRestorePolicy(region, command)),
-  [CommandKind.CMD_FINISH_POLICIES]: withSession((region, { command }) => prepareFinishPolicies(region, command)),
-  [CommandKind.CMD_PURGE_HISTORY]: withSession((region, { command }) => preparePurge(region, command)),
-  [CommandKind.CMD_RESTORE_HISTORY]: withSession((region, { command }) => prepareRestoreHistory(region, command)),
+  [CommandKind.CMD_FINISH_POLICIES]: withSession(finishPolicies),
+  [CommandKind.CMD_PURGE_HISTORY]: withSession(preparePurge),
+  [CommandKind.CMD_TRIM_HISTORY]: withSession(prepareTrim),
+  [CommandKind.CMD_RESTORE_HISTORY]: withSession(prepareRestoreHistory),
   [CommandKind.CMD_RAISE]: withSession((region, { command }) => prepareRaise(region, command)),
   [CommandKind.CMD_FENCE]: withSession((region, { command }) => prepareFence(region, command)),
-  [CommandKind.CMD_MIRROR]: withSession((region, { command }) => prepareMirror(region, command)),
+  [CommandKind.CMD_MIRROR]: withSession(prepareMirror),
 };
 
-async function prepareSweep(region: Region, { command, origin }: EntryCommand, index: number): Promise<StateChange> {
-  const step = Sweep.decode(command.value ?? EMPTY_BYTES);
+async function prepareSweep(region: Region, entryCommand: EntryCommand, index: number): Promise<StateChange> {
+  const step = Sweep.decode(entryCommand.command.value ?? EMPTY_BYTES);
   const { env, overlay } = region.context;
   await overlay.prefetch(step.rows.map(toLatin1), "high");
   const rows = region.changes.beginEntry() ?? overlay;
   const { keys, isTruncated } = await findExpired(env, rows, step.rows, region.time.timestamp);
-  const recorder = HistoryRecorder.for(region, origin, () => keys.map((key) => key.slice(1)));
+  const recorder = HistoryRecorder.for(region, entryCommand, () => keys.map((key) => key.slice(1)));
   await recorder?.readAhead();
   return (state) => {
     const unlocked = unlockedRows(region, keys).map(deletion);

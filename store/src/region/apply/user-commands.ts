@@ -1,6 +1,14 @@
 /** Applies the commands that read and write keys, whose semantics are in `commands/`, and deduplicates them. */
 import { RheaError, yieldBeforeLongStep, toLatin1 } from "@rhea/common";
-import { MIN_LEVEL, rulesAt, CommandKind, isPackOfPuts, type Command, type CommandResultInit } from "@rhea/proto";
+import {
+  MIN_LEVEL,
+  VERSION_ROWS_LEVEL,
+  rulesAt,
+  CommandKind,
+  isPackOfPuts,
+  type Command,
+  type CommandResultInit,
+} from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied, encodeResult } from "../../format/command-result.js";
 import { encodeEnvelope } from "../../format/value-envelope.js";
@@ -17,7 +25,8 @@ import { responseToDuplicate } from "../duplicates.js";
 import { EntryView } from "../entry-view.js";
 import { keyError } from "../epoch-errors.js";
 import { expiryGroupsOf } from "../expiry/expiry-group.js";
-import { HistoryRecorder, userKeysOf } from "../history/recorder.js";
+import { originOf } from "../history/entry-time.js";
+import { HistoryRecorder, writtenKeys } from "../history/recorder.js";
 import { prefetchForApply } from "../prefetch.js";
 import { ENTRY_KEYS } from "../proposals.js";
 import type { Region } from "../region.js";
@@ -114,9 +123,11 @@ function withView(
   const view = new EntryView({ get }, first?.featureLevel ?? MIN_LEVEL, region.time.timestamp);
   const onPause = (ms: number): void => first?.pending?.sink.onSlowWork?.(ms);
   const replaced = before?.replacedKeys(commands) ?? [];
-  const recorder = HistoryRecorder.for(region, first?.origin ?? null, () =>
-    commands.flatMap((one) => (one ? userKeysOf(one) : [])),
-  );
+  const recorder =
+    first &&
+    HistoryRecorder.for(region, first, () =>
+      commands.flatMap((one) => (one ? writtenKeys(one, first.featureLevel) : [])),
+    );
   const readHistory = (): Promise<void> | undefined => recorder?.readAhead(onPause);
   const readReplaced = (): Promise<void> | undefined =>
     before?.readAhead(env, replaced, onPause)?.then(readHistory) ?? readHistory();
@@ -167,10 +178,13 @@ function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
 function rejectForRetry(
   region: Region,
   state: ReplicatedState,
-  { command, pending }: EntryCommand,
-  { view, recorder }: EntryReads,
+  entryCommand: EntryCommand,
+  { view, ...reads }: EntryReads,
 ): void {
+  const { command, pending } = entryCommand;
   const keys = view.expiredKeys(command);
+  // The command may only read these keys.
+  const recorder = reads.recorder ?? HistoryRecorder.for(region, entryCommand, () => keys.map((key) => key.slice(1)));
   for (const key of keys) view.forget(key);
   const rows = keys.map(deletion);
   writeRevision(region, state, rows, undefined, recorder?.rowsFor(rows));
@@ -192,13 +206,14 @@ function applyUserCommand(region: Region, state: ReplicatedState, entryCommand: 
 }
 
 function decideAndCount(region: Region, view: EntryView, entryCommand: EntryCommand, ranges?: ScannedRanges): Decision {
-  const { command, pending, featureLevel, procedures, origin } = entryCommand;
+  const { command, pending, featureLevel, procedures } = entryCommand;
   const before = view.viewedBytes;
   const decision = decide(view.get, command, {
     timestamp: region.time.timestamp,
     revision: region.revision + 1,
     procedures,
-    origin,
+    origin: command.txn && originOf(region, entryCommand),
+    historyMs: featureLevel < VERSION_ROWS_LEVEL || region.policies.isEmpty ? undefined : region.historyClock?.timeMs,
     sequenceFloor: region.sequenceFloor,
     expiryOf: view.expiryOf,
     epochVersion: region.descriptor.epoch.version,

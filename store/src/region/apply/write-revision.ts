@@ -4,6 +4,9 @@
  * It is synchronous, so readers and engine batches see all of the rows or none. The revision rises first, because the
  * listeners read it; new values must already be encoded for it.
  */
+import { InvariantError } from "@rhea/common";
+import { DATA } from "../../format/keys.js";
+import { keepsHistory } from "../history/versions.js";
 import type { Region } from "../region.js";
 import type { ReplicatedState } from "../replicated-state.js";
 
@@ -15,25 +18,28 @@ export interface Row {
 
 export const deletion = (key: string): Row => ({ key, envelope: undefined });
 
-const NO_ROWS: readonly Row[] = [];
-
 /**
  * Writes the region's next revision, all at once. `attemptId`: the cross-region transaction that it is part of.
- * `history`: the rows that record it, which watches must not take for further keys of the write.
+ * `history`: the rows that record it, which watches must not take for further keys of the write. Throws
+ * InvariantError without them if a value has history, which means that its command has not declared the write.
  */
 export function writeRevision(
   region: Region,
   state: ReplicatedState,
   rows: readonly Row[],
   attemptId?: string,
-  history = NO_ROWS,
+  history?: readonly Row[],
 ): void {
+  if (history === undefined && !state.policies.isEmpty)
+    for (const { key } of rows)
+      if (key.startsWith(DATA) && state.policies.at(key.slice(1)).some(keepsHistory))
+        throw new InvariantError(`region ${region.regionId}: a write of a value with history would leave no version`);
   state.revision++;
   region.changes.recordWrites(rows, attemptId);
   region.recentWrites.onWrite(rows);
   region.intentWaits.onWrite(rows);
   const tracked = region.changedKeys.begin(region.revision);
-  for (const { key, envelope } of history.length === 0 ? rows : rows.concat(history)) {
+  for (const { key, envelope } of history === undefined ? rows : rows.concat(history)) {
     tracked?.add(key);
     region.context.overlay.put(key, envelope);
     if (state.intents.onWrite(key, envelope)) region.intentWaits.wake();

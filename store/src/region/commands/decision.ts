@@ -31,6 +31,8 @@ export interface ApplyContext {
   readonly procedures?: readonly ProcedureCode[];
   /** The entry's author and Unix time. */
   readonly origin?: Origin | null;
+  /** The region's history time, if it has policies and the entry is of level 15. */
+  readonly historyMs?: number | undefined;
   /** The region's epoch version. Region times are comparable only while it stays the same. */
   readonly epochVersion?: number;
   /** The entry's feature level; default `MIN_LEVEL`. */

@@ -1,6 +1,16 @@
 /** Validates the commands that change policies and stored history. `../policies` and `../history` apply them. */
 import { EMPTY_BYTES, RheaError, coversRange, prefixRange, toLatin1, type KeyRange } from "@rhea/common";
-import { CommandKind, LostInterval, KeyHistory, KeyPolicy, LIMITS, PolicyPart, policyProblem } from "@rhea/proto";
+import {
+  POLICY_LIMITS,
+  VERSION_ROWS_LEVEL,
+  CommandKind,
+  LostInterval,
+  KeyHistory,
+  KeyPolicy,
+  LIMITS,
+  PolicyPart,
+  policyProblem,
+} from "@rhea/proto";
 import type { Command } from "@rhea/proto";
 import { checkEntries, checkKey, checkRange } from "./checks.js";
 import { writesNothing } from "./writes.js";
@@ -31,7 +41,10 @@ function checkPolicy(policy: KeyPolicy | null, { key, endKey }: Command): void {
 function checkStoredHistories({ entries }: Command): void {
   for (const { key, value, ttlMs } of entries) {
     checkKey(key);
-    decode(KeyHistory, value);
+    const { index, versions } = decode(KeyHistory, value);
+    // A restore may add an expiry and a transaction's write.
+    if (index.length > 0 || versions.length > POLICY_LIMITS.maxVersions + 2)
+      throw new RheaError("INVALID_ARGUMENT", `a history has an index, or too many versions (${versions.length})`);
     if (ttlMs < 1 || ttlMs > 2 * LIMITS.ttlMs) throw new RheaError("INVALID_ARGUMENT", `a history lasts ${ttlMs} ms`);
   }
 }
@@ -55,6 +68,14 @@ export const POLICY_RULES = {
     conflicts: "values",
     grows: false,
     check: (command: Command) => checkEntries(command, "purgeHistory"),
+  },
+  [CommandKind.CMD_TRIM_HISTORY]: {
+    ...SHARED,
+    level: VERSION_ROWS_LEVEL,
+    from: "store",
+    keys: "entries",
+    grows: false,
+    check: (command: Command) => checkEntries(command, "trimHistory"),
   },
   [CommandKind.CMD_RESTORE_POLICY]: {
     ...SHARED,

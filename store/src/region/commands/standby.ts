@@ -1,6 +1,7 @@
 /** Validates the admin commands with which a backup agent fences its cluster and mirrors another's rows into it. */
 import { EMPTY_BYTES, RheaError, decodeRowBlock, isInRange, toLatin1 } from "@rhea/common";
 import {
+  userKeyOf,
   CommandKind,
   Fence,
   FenceMode,
@@ -22,7 +23,7 @@ export function decodeMirror({ value, key, endKey }: Command): Mirror & { readon
   const [start, end] = [toLatin1(key), toLatin1(endKey)];
   const rows: StoredRow[] = [];
   for (const row of decodeRowBlock(mirror.block)) {
-    if (row.kind === "deleteRange" || !isInRange(row.key.slice(1), start, end))
+    if (row.kind === "deleteRange" || !isInRange(userKeyOf(row.key), start, end))
       throw new Error("a row is outside of its range");
     checkKeyCount(rows.push(row), LIMITS.writtenKeys);
   }

@@ -373,7 +373,9 @@ export function checkCommand(command: Command, bytes: number): void {
       command.kind !== CommandKind.CMD_RENEW &&
       command.kind !== CommandKind.CMD_BREAK_LOCK) ||
     (command.clearTtl && (command.ttlMs > 0 || (ttl !== "keeps" && ttl !== "updates"))) ||
-    (command.expect !== null && command.kind !== CommandKind.CMD_COMPARE_AND_PUT) ||
+    (command.expect !== null &&
+      command.kind !== CommandKind.CMD_COMPARE_AND_PUT &&
+      command.kind !== CommandKind.CMD_SET_POLICY) ||
     ((command.openStart || command.openEnd) && command.kind !== CommandKind.CMD_DELETE_RANGE) ||
     (command.seqs.length > 0 && command.kind !== CommandKind.CMD_PUT_EACH) ||
     (command.applier !== "" && command.kind !== CommandKind.CMD_TRANSACTION) ||

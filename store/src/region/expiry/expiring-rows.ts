@@ -1,5 +1,6 @@
 /** Reads the rows that may have a TTL, in slices. Callers yield between slices. Everything throws CORRUPTION. */
 import { isInRange, type KeyRange } from "@rhea/common";
+import { userKeyOf } from "@rhea/proto";
 import { SLICE_MS } from "../../base/time-slices.js";
 import { rowRanges } from "../../format/keys.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
@@ -12,7 +13,7 @@ const SLICE_BYTES = 256 << 10;
 const MAX_POINT_READS = 16_384;
 
 /** Whether an engine key belongs to a range of user keys. */
-export const isRowIn = (key: string, { start, end }: KeyRange): boolean => isInRange(key.slice(1), start, end);
+export const isRowIn = (key: string, { start, end }: KeyRange): boolean => isInRange(userKeyOf(key), start, end);
 
 /** Gives every row of the region that has a TTL, and possibly others. */
 export async function* expiringRows(region: RegionView, state: KvView): AsyncGenerator<KvEntry[]> {

@@ -1,10 +1,17 @@
 /** Serves READ_HISTORY and READ_SCAN_HISTORY: the versions of keys, or their values at a time. */
 import { RheaError, fromLatin1, intersection, quoteKey, toLatin1, type KeyRange } from "@rhea/common";
-import { KeyHistory, toBytes, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
+import {
+  KeyHistory,
+  VERSION_ROWS_LEVEL,
+  toBytes,
+  type KeyValueInit,
+  type Read,
+  type ReadResultInit,
+} from "@rhea/proto";
 import { createYielder } from "../../base/time-slices.js";
-import { DATA, HISTORY, namespaceRange } from "../../format/keys.js";
+import { DATA, HISTORY, VERSIONS, namespaceRange } from "../../format/keys.js";
 import { decodeEnvelope, valueIn } from "../../format/value-envelope.js";
-import type { KvEntry, KvIterator } from "../../kv/engine.js";
+import type { KvEntry, KvIterator, KvView } from "../../kv/engine.js";
 import { checkRange } from "../commands/checks.js";
 import { owns } from "../commands/command-range.js";
 import { keyError } from "../epoch-errors.js";
@@ -13,83 +20,114 @@ import type { Part, ReadonlyPolicies } from "../policies/policy-index.js";
 import { ownKey } from "../read-rows.js";
 import type { PendingRead } from "../reply-sink.js";
 import type { RegionView } from "../view.js";
-import { currentValueOf, storedHistory } from "./rows.js";
-import { CLOCK_SKEW_MS, completeSinceMs, keepsHistory, retentionOf, trim, versionAt, withCurrent } from "./versions.js";
+import { isCorrectedBy } from "./clock.js";
+import { storeDeadlines, waitsForTime } from "./close-time.js";
+import { currentValueOf, loadVersion, storedHistory, type Rows } from "./rows.js";
+import { completeSinceMs, deadlineOf, dropFutureTimes, hasEnded, keepsHistory, knownDeadlineMs } from "./versions.js";
+import { limitsOf, retentionOf, trim, versionAt, withCurrent } from "./versions.js";
 
-const SLICE_ROWS = 64;
+const SLICE_ROWS = 256;
 const NOT_KEPT = "no RheaData keeps history for";
-
-/** The instant that a read shows. */
-interface Instant {
-  readonly policies: ReadonlyPolicies;
-  readonly expiryFilter: ExpiryFilter;
-  /** The region's applied time, and the Unix time. */
-  readonly timestamp: number;
-  readonly nowMs: number;
-}
 
 const unavailable = (why: string): RheaError => new RheaError("HISTORY_UNAVAILABLE", why);
 const timeText = (ms: number): string => new Date(ms).toISOString();
 
-function instantOf({ context, time }: RegionView, policies: ReadonlyPolicies, expiryFilter: ExpiryFilter): Instant {
-  return { policies, expiryFilter, timestamp: time.timestamp, nowMs: Math.floor(context.env.clock.wallMs()) };
-}
+/** Makes the entries of one read, as of the instant at which it is constructed. */
+class HistoryReader {
+  /** The keys whose values are not known at the read's time until the ends of their TTLs are stored. */
+  readonly withoutDeadline: string[] = [];
+  /** Of the rows that it has read. */
+  bytes = 0;
+  readonly #policies: ReadonlyPolicies;
+  readonly #filter: ExpiryFilter;
+  readonly #atMs: number | null;
+  /** The region's applied time, and the Unix time. */
+  readonly #timestamp: number;
+  readonly #nowMs: number;
+  readonly #hasDeadlines: boolean;
 
-/** Throws unless keys with these policies that have no history row were the same at `atMs` as now. */
-function requireComplete(parts: readonly Part[], atMs: number, { nowMs }: Instant, subject: string): void {
-  if (atMs > nowMs + CLOCK_SKEW_MS)
-    throw new RheaError("INVALID_ARGUMENT", `the time is in the future: the store's is ${timeText(nowMs)}`);
-  const sinceMs = completeSinceMs(parts, nowMs);
-  if (sinceMs === Infinity) throw unavailable(`${NOT_KEPT} ${subject}`);
-  if (atMs < sinceMs)
-    throw unavailable(`the history of ${subject} begins at ${timeText(sinceMs)}, after ${timeText(atMs)}`);
-  const gap = parts.flatMap(({ gaps }) => gaps).find(({ fromMs, untilMs }) => atMs > fromMs && atMs < untilMs);
-  if (gap !== undefined) {
-    const [from, until] = [timeText(gap.fromMs), timeText(gap.untilMs)];
-    throw unavailable(`a restore or a failover has lost the changes of ${subject} between ${from} and ${until}`);
+  constructor(region: RegionView, policies: ReadonlyPolicies, filter: ExpiryFilter, atMs: number | null) {
+    const { context, time, historyClock: clock } = region;
+    const wallMs = Math.floor(context.env.clock.wallMs());
+    this.#policies = policies;
+    this.#filter = filter;
+    this.#atMs = atMs;
+    this.#timestamp = time.timestamp;
+    this.#nowMs = clock === undefined || isCorrectedBy(clock, wallMs) ? wallMs : Math.max(wallMs, clock.timeMs);
+    this.#hasDeadlines = context.featureLevel >= VERSION_ROWS_LEVEL;
+  }
+
+  /** Throws unless keys with these policies that have no history row were the same at the read's time as now. */
+  requireComplete(parts: readonly Part[], subject: string): void {
+    const atMs = this.#atMs;
+    if (atMs === null) return;
+    const sinceMs = completeSinceMs(parts, this.#nowMs);
+    if (sinceMs === Infinity) throw unavailable(`${NOT_KEPT} ${subject}`);
+    if (atMs < sinceMs)
+      throw unavailable(`the history of ${subject} begins at ${timeText(sinceMs)}, after ${timeText(atMs)}`);
+    const gap = parts.flatMap(({ gaps }) => gaps).find(({ fromMs, untilMs }) => atMs > fromMs && atMs < untilMs);
+    if (gap !== undefined) {
+      const [from, until] = [timeText(gap.fromMs), timeText(gap.untilMs)];
+      throw unavailable(
+        `a wrong clock, a restore or a failover has lost the changes of ${subject} between ${from} and ${until}`,
+      );
+    }
+  }
+
+  /**
+   * From the envelopes of a key's value and its history row. Undefined if it has no history, or no value at that time.
+   */
+  entryOf(rows: Rows, key: string, value: Buffer | undefined, row: Buffer | undefined): KeyValueInit | undefined {
+    const [atMs, nowMs] = [this.#atMs, this.#nowMs];
+    // Opening an expiring value makes the read wait until the log has confirmed its expiry.
+    if (value !== undefined) this.#filter.open(DATA + key, value);
+    if (row !== undefined) decodeEnvelope(HISTORY + key, row);
+    this.bytes += key.length + (value ? valueIn(value).length : 0) + (row?.length ?? 0);
+    const [stored, retention] = [storedHistory(row, this.#timestamp), retentionOf(this.#policies.at(key))];
+    if (retention === undefined) {
+      const limits = stored && limitsOf(stored, undefined);
+      if (stored && limits) trim(stored, limits, nowMs);
+      if (stored === undefined || hasEnded(stored, undefined, nowMs)) return undefined;
+    }
+    if (stored !== undefined) dropFutureTimes(stored, nowMs);
+    const [current, knownMs] = [currentValueOf(value, this.#timestamp), knownDeadlineMs(stored, retention)];
+    if (this.#hasDeadlines && atMs !== null && current !== undefined && current.ttlMs !== Infinity)
+      if (knownMs <= (current.ttlMs > 0 ? atMs : 0)) this.withoutDeadline.push(key);
+    const history = withCurrent(stored, current, retention, nowMs, deadlineOf(current, knownMs, nowMs));
+    if (retention !== undefined) trim(history, retention, nowMs);
+    if (atMs === null) {
+      const versions = history.versions.map((version) => loadVersion(rows, key, version));
+      const listing = toBytes(KeyHistory, { versions, wasAbsent: history.wasAbsent });
+      this.bytes += history.index.length === 0 ? 0 : listing.length;
+      return { key: fromLatin1(key), value: listing };
+    }
+    const found = versionAt(history, atMs, retention?.gapEndMs ?? 0);
+    if (typeof found === "string")
+      throw unavailable(`key ${quoteKey(fromLatin1(key))} is not known as of ${timeText(atMs)}: ${found}`);
+    const version = found && loadVersion(rows, key, found);
+    this.bytes += found?.bytes ?? 0;
+    return version?.value ? { key: fromLatin1(key), value: version.value, ttlMs: version.ttlMs } : undefined;
   }
 }
 
-/** The envelopes of a key's two rows. */
-type Rows = Readonly<Record<"value" | "history", Buffer | undefined>>;
-
-const bytesOf = (key: string, { value, history }: Rows): number =>
-  key.length + (value ? valueIn(value).length : 0) + (history?.length ?? 0);
-
-/** The entry of one key, from its two rows. Undefined if it has neither history nor, at that time, a value. */
-function entryOf(
-  key: string,
-  rows: Rows,
-  atMs: number | null,
-  { policies, expiryFilter, timestamp, nowMs }: Instant,
-): KeyValueInit | undefined {
-  // Opening an expiring value makes the read wait until the log has confirmed its expiry.
-  if (rows.value !== undefined) expiryFilter.open(DATA + key, rows.value);
-  if (rows.history !== undefined) decodeEnvelope(HISTORY + key, rows.history);
-  const [stored, retention] = [storedHistory(rows.history, timestamp), retentionOf(policies.at(key))];
-  if (stored === undefined && retention === undefined) return undefined;
-  const history = withCurrent(stored, currentValueOf(rows.value, timestamp), retention, nowMs);
-  if (retention !== undefined) trim(history, retention, nowMs);
-  const { versions, wasAbsent } = history;
-  if (atMs === null) return { key: fromLatin1(key), value: toBytes(KeyHistory, { versions, wasAbsent }) };
-  const version = versionAt(history, atMs, nowMs);
-  if (typeof version === "string")
-    throw unavailable(`key ${quoteKey(fromLatin1(key))} is not known as of ${timeText(atMs)}: ${version}`);
-  return version?.value ? { key: fromLatin1(key), value: version.value, ttlMs: version.ttlMs } : undefined;
-}
-
-export function readHistory(region: RegionView, { read, sink }: PendingRead, filter: ExpiryFilter): ReadResultInit {
+/** Undefined: the read waits, and is served again. */
+export function readHistory(
+  region: RegionView,
+  pending: PendingRead,
+  filter: ExpiryFilter,
+): ReadResultInit | undefined {
+  const { read, sink } = pending;
   const { overlay } = region.context;
   const [key, subject] = [toLatin1(ownKey(region, read.key)), `key ${quoteKey(read.key)}`];
-  const instant = instantOf(region, region.policies, filter);
-  if (read.atMs !== null) requireComplete(region.policies.at(key), read.atMs, instant, subject);
-  const rows = { value: overlay.get(DATA + key), history: overlay.get(HISTORY + key) };
-  const entry = entryOf(key, rows, read.atMs, instant);
+  const parts = region.policies.at(key);
+  if (parts.some(keepsHistory) && waitsForTime(region, pending)) return undefined;
+  const reader = new HistoryReader(region, region.policies, filter, read.atMs);
+  reader.requireComplete(parts, subject);
+  const entry = reader.entryOf(overlay, key, overlay.get(DATA + key), overlay.get(HISTORY + key));
   if (entry === undefined && read.atMs === null) throw unavailable(`${NOT_KEPT} ${subject}`);
-  const bytes = bytesOf(key, rows);
-  sink.onValuesRead?.(bytes);
-  region.load.read(1, bytes);
-  return { entries: entry === undefined ? [] : [entry] };
+  sink.onValuesRead?.(reader.bytes);
+  region.load.read(1, reader.bytes);
+  return storeDeadlines(region, pending, reader.withoutDeadline) ? undefined : { entries: entry ? [entry] : [] };
 }
 
 /** Reads the rows of one namespace one by one. */
@@ -98,8 +136,8 @@ class Cursor {
   #rows: KvEntry[] = [];
   #isAtEnd = false;
 
-  constructor({ context }: RegionView, namespace: string, { start, end }: KeyRange) {
-    this.#iterator = context.overlay.iterate(namespaceRange(namespace, start, end));
+  constructor(state: KvView, namespace: string, { start, end }: KeyRange) {
+    this.#iterator = state.iterate(namespaceRange(namespace, start, end));
   }
 
   /** The next user key. */
@@ -119,41 +157,49 @@ class Cursor {
   }
 }
 
-/** One page. It opens its iterators before the first await, while the caller's checks still hold. */
+/**
+ * One page. It pins the rows before the first await, while the caller's checks still hold. Undefined: the read waits,
+ * and is served again.
+ */
 export async function scanHistory(
   region: RegionView,
-  { read, sink }: PendingRead,
+  pending: PendingRead,
   filter: ExpiryFilter,
-): Promise<ReadResultInit> {
-  const { limits, env } = region.context;
+): Promise<ReadResultInit | undefined> {
+  const { read, sink } = pending;
+  const { limits, env, overlay } = region.context;
   const range = rangeOf(region, read);
-  const instant = instantOf(region, region.policies.slice(region.descriptor), filter);
   const stretches = region.policies.across(range);
-  const { atMs } = read;
-  if (atMs !== null) for (const parts of stretches) requireComplete(parts, atMs, instant, "all keys of this range");
-  await using values = new Cursor(region, DATA, range);
-  await using histories = new Cursor(region, HISTORY, range);
+  const isKept = stretches.flat().some(keepsHistory);
+  if (isKept && waitsForTime(region, pending)) return undefined;
+  const reader = new HistoryReader(region, region.policies.slice(region.descriptor), filter, read.atMs);
+  for (const parts of stretches) reader.requireComplete(parts, "all keys of this range");
+  await using stack = new AsyncDisposableStack();
+  const state = overlay.pin([DATA, HISTORY, VERSIONS].map((each) => namespaceRange(each, range.start, range.end)));
+  stack.defer(() => state.close());
+  const [values, histories] = [stack.use(new Cursor(state, DATA, range)), stack.use(new Cursor(state, HISTORY, range))];
   const maybeYield = createYielder(env.clock, env.scheduler);
   const maxRows = Math.min(read.limit || Infinity, limits.scanRows);
   const entries: KeyValueInit[] = [];
-  let [keys, bytes] = [0, 0];
+  const page: ReadResultInit = { entries };
+  let keys = 0;
   try {
-    if (!stretches.flat().some(keepsHistory) && (await histories.peek()) === undefined) return { entries };
-    for (;;) {
+    if (!isKept && (await histories.peek()) === undefined) return page;
+    while (page.more !== true) {
       const [a, b] = [await values.peek(), await histories.peek()];
       const key = a === undefined || (b !== undefined && b < a) ? b : a;
-      if (key === undefined) return { entries };
-      const rows = { value: values.take(key), history: histories.take(key) };
-      const entry = entryOf(key, rows, atMs, instant);
+      if (key === undefined) break;
+      const entry = reader.entryOf(state, key, values.take(key), histories.take(key));
       if (entry !== undefined) entries.push(entry);
-      bytes += bytesOf(key, rows);
-      if (++keys >= maxRows || bytes >= limits.scanBytes) return { entries, more: true, lastKey: fromLatin1(key) };
+      if (++keys >= maxRows || reader.bytes >= limits.scanBytes)
+        Object.assign(page, { more: true, lastKey: fromLatin1(key) });
       await maybeYield();
     }
   } finally {
-    sink.onValuesRead?.(bytes);
-    region.load.read(keys, bytes);
+    sink.onValuesRead?.(reader.bytes);
+    region.load.read(keys, reader.bytes);
   }
+  return storeDeadlines(region, pending, reader.withoutDeadline) ? undefined : page;
 }
 
 function rangeOf(region: RegionView, { key, endKey }: Read): KeyRange {

@@ -1,24 +1,33 @@
 /** Computes the history rows that one entry's writes leave. Deterministic across replicas. */
 import { toLatin1 } from "@rhea/common";
-import { KeyHistory, TxnIntent, toBytes, type Command, type Origin } from "@rhea/proto";
+import { TxnIntent, VERSION_ROWS_LEVEL, type Command, type Origin } from "@rhea/proto";
 import { eachInSlices } from "../../base/time-slices.js";
 import { DATA, HISTORY, INTENTS } from "../../format/keys.js";
-import { decodeEnvelope, encodeEnvelope, valueIn } from "../../format/value-envelope.js";
+import type { HistoryClock } from "../../format/region-record.js";
+import { valueIn } from "../../format/value-envelope.js";
+import type { EntryCommand } from "../apply/read-entry.js";
 import type { Row } from "../apply/write-revision.js";
-import { ruleOf } from "../commands/table.js";
+import { ruleOf, writesOf } from "../commands/table.js";
 import type { Region } from "../region.js";
 import type { ReplySink } from "../reply-sink.js";
-import { currentValueOf, storedHistory } from "./rows.js";
-import { addWrite, keepsHistory, retentionOf, trim, withCurrent, type Retention } from "./versions.js";
+import { originOf } from "./entry-time.js";
+import { recordWrite, type KeyWrite } from "./key-write.js";
+import { recordInOneRow } from "./level-14.js";
+import { currentValueOf, storedHistory, verifiedRow } from "./rows.js";
+import { keepsHistory, retentionOf } from "./versions.js";
 
-/** A row outlasts its last version's age by this much, because reads measure that age on another clock. */
-const EXPIRY_MARGIN_MS = 60_000;
-/** An entry's later commands are retried once it has rewritten this much. Changing that needs a feature level. */
+/** An entry's later commands are retried once it has written this much. Changing that needs a feature level. */
 const MAX_ENTRY_BYTES = 8 << 20;
 
-/** The user keys that a command may write, in Latin-1. */
-export function userKeysOf(command: Command): string[] {
-  return (ruleOf(command).keys === "key" ? [command] : command.entries).map(({ key }) => toLatin1(key));
+/**
+ * The keys whose values a command may write, in Latin-1. Entries of level 14 count all its keys against their limit.
+ */
+export function writtenKeys(command: Command, featureLevel: number): string[] {
+  if (featureLevel < VERSION_ROWS_LEVEL)
+    return (ruleOf(command).keys === "key" ? [command] : command.entries).map(({ key }) => toLatin1(key));
+  const keys: string[] = [];
+  for (const { kind, key } of writesOf(command)) if (kind !== "lock" && kind !== "sequence") keys.push(toLatin1(key));
+  return keys;
 }
 
 const lastWrites = (rows: readonly Row[]): readonly Row[] =>
@@ -26,120 +35,121 @@ const lastWrites = (rows: readonly Row[]): readonly Row[] =>
 
 export class HistoryRecorder {
   #writtenBytes = 0;
+  #readBytes = 0;
+  /** The rows that were read ahead and have not been used. Null: the row is absent. */
+  readonly #ahead = new Map<string, Buffer | null>();
   readonly #region: Region;
   readonly #origin: Origin;
+  readonly #featureLevel: number;
+  /** Undefined for an entry of level 14. */
+  readonly #clock: HistoryClock | undefined;
   readonly #keys: readonly string[];
 
-  private constructor(region: Region, origin: Origin, keys: readonly string[]) {
+  private constructor(region: Region, origin: Origin, featureLevel: number, keys: readonly string[]) {
     this.#region = region;
     this.#origin = origin;
+    this.#featureLevel = featureLevel;
+    this.#clock = featureLevel < VERSION_ROWS_LEVEL ? undefined : region.historyClock;
     this.#keys = keys;
   }
 
-  /**
-   * Undefined unless one of the user keys has history. `origin` is the entry's, which only entries from before any
-   * policy lack.
-   */
-  static for(region: Region, origin: Origin | null, keys: () => readonly string[]): HistoryRecorder | undefined {
-    if (origin === null || region.policies.isEmpty) return undefined;
+  /** Undefined unless one of the user keys has history. `entryCommand`: any of the entry. */
+  static for(region: Region, entryCommand: EntryCommand, keys: () => readonly string[]): HistoryRecorder | undefined {
+    if (region.policies.isEmpty) return undefined;
     const kept = keys().filter((key) => region.policies.at(key).some(keepsHistory));
-    return kept.length === 0 ? undefined : new HistoryRecorder(region, origin, kept);
+    const origin = kept.length === 0 ? null : originOf(region, entryCommand);
+    return origin === null ? undefined : new HistoryRecorder(region, origin, entryCommand.featureLevel, kept);
   }
 
-  /** Loads and verifies the rows that it will read, so that apply cannot fail halfway. Throws CORRUPTION. */
+  /** Loads and verifies the keys' values and history rows, so that apply does not fail halfway. Throws CORRUPTION. */
   readAhead(onPause: (workedMs: number) => void = () => undefined): Promise<void> | undefined {
     const { overlay, env } = this.#region.context;
     const keys = [...new Set(this.#keys)].sort();
     const engineKeys = [...keys.map((key) => DATA + key), ...keys.map((key) => HISTORY + key)];
-    const verify = (key: string): void => {
-      const envelope = overlay.get(key);
-      if (envelope !== undefined) decodeEnvelope(key, envelope);
+    const read = (key: string): void => {
+      const envelope = verifiedRow(overlay, key);
+      this.#readBytes += envelope?.length ?? 0;
+      if (this.#readBytes <= MAX_ENTRY_BYTES) this.#ahead.set(key, envelope ?? null);
     };
-    const verifyAll = (): Promise<void> | undefined => eachInSlices(env, engineKeys, verify, onPause);
-    return overlay.prefetch(engineKeys, "high")?.then(verifyAll) ?? verifyAll();
+    const readAll = (): Promise<void> | undefined => eachInSlices(env, engineKeys, read, onPause);
+    return overlay.prefetch(engineKeys, "high")?.then(readAll) ?? readAll();
   }
 
   /** Whether the command is within the entry's limit. If not, its client must retry. */
   admits(command: Command): boolean {
-    return (
-      this.#writtenBytes <= MAX_ENTRY_BYTES || userKeysOf(command).every((key) => this.#retentionOf(key) === undefined)
-    );
+    return this.#writtenBytes <= MAX_ENTRY_BYTES || !writtenKeys(command, this.#featureLevel).some(this.#isKept);
   }
 
-  /** Whether all puts of a pack are within the entry's limit. Each rewrites its key's row, even if it repeats a key. */
+  /** Whether all puts of a pack are within the entry's limit. */
   admitsPack(pack: Command): boolean {
+    if (this.#clock !== undefined) return this.#readBytes <= MAX_ENTRY_BYTES;
+    // At level 14 each rewrites all versions of its key, even if it repeats a key.
     const { overlay } = this.#region.context;
     let bytes = this.#writtenBytes;
-    for (const key of userKeysOf(pack))
-      if (this.#retentionOf(key) !== undefined)
-        bytes += (overlay.get(DATA + key)?.length ?? 0) + (overlay.get(HISTORY + key)?.length ?? 0);
+    for (const key of writtenKeys(pack, this.#featureLevel).filter(this.#isKept))
+      bytes += (overlay.get(DATA + key)?.length ?? 0) + (overlay.get(HISTORY + key)?.length ?? 0);
     return bytes <= MAX_ENTRY_BYTES;
   }
 
   /**
-   * The history rows for the next revision, which has not been written yet. `origin` takes the place of the entry's,
-   * and `sink` is charged for the bytes.
+   * The history rows for the next revision, which has not been written yet. `committed` is the origin of a transaction
+   * that is being resolved, and `sink` is charged for the bytes.
    */
-  rowsFor(rows: readonly Row[], origin?: Origin | null, sink?: ReplySink): Row[] {
+  rowsFor(rows: readonly Row[], committed?: Origin | null, sink?: ReplySink): Row[] {
     const history: Row[] = [];
-    for (const row of lastWrites(rows)) this.#add(history, row, origin, sink);
+    for (const row of lastWrites(rows)) this.#add(history, row, committed, sink);
     return history;
   }
 
   /** Like {@link HistoryRecorder.rowsFor}, for many rows. */
-  async rowsInSlices(rows: readonly Row[], origin?: Origin | null, sink?: ReplySink): Promise<Row[]> {
+  async rowsInSlices(rows: readonly Row[], committed?: Origin | null, sink?: ReplySink): Promise<Row[]> {
     const history: Row[] = [];
-    const add = (row: Row): void => this.#add(history, row, origin, sink);
+    const add = (row: Row): void => this.#add(history, row, committed, sink);
     await eachInSlices(this.#region.context.env, lastWrites(rows), add, () => undefined);
     return history;
   }
 
-  #add(history: Row[], row: Row, origin: Origin | null | undefined, sink: ReplySink | undefined): void {
+  readonly #isKept = (key: string): boolean => this.#region.policies.at(key).some(keepsHistory);
+
+  #add(history: Row[], row: Row, committed: Origin | null | undefined, sink: ReplySink | undefined): void {
+    const { context, time, policies, revision } = this.#region;
     const [key, isValue] = [row.key.slice(1), row.key.startsWith(DATA)];
-    const retention = isValue || isPendingWrite(row) ? this.#retentionOf(key) : undefined;
-    const envelope = retention && this.#record(key, isValue ? row : undefined, retention, origin ?? this.#origin);
-    if (envelope === undefined) return;
-    history.push({ key: HISTORY + key, envelope });
-    this.#writtenBytes += envelope.length;
-    sink?.onValuesRead?.(envelope.length);
-  }
-
-  #retentionOf(key: string): Retention | undefined {
-    return retentionOf(this.#region.policies.at(key));
-  }
-
-  /** Undefined if the history stays as it is. `write` is undefined for an intent. */
-  #record(key: string, write: Row | undefined, retention: Retention, origin: Origin): Buffer | undefined {
-    const { context, time } = this.#region;
-    const [revision, nowMs] = [this.#region.revision + 1, this.#origin.timeMs];
-    const stored = storedHistory(context.overlay.get(HISTORY + key), time.timestamp);
-    const current = currentValueOf(context.overlay.get(DATA + key), time.timestamp);
-    const next = currentValueOf(write?.envelope, time.timestamp);
-    // A renewal keeps its revision.
-    const isRenewal = next !== undefined && next.revision !== revision;
-    let history: KeyHistory;
-    if (write === undefined || isRenewal) {
-      // These only make sure that the key has a row, which then knows its checksum and its TTL.
-      if (stored !== undefined && stored.updatedMs >= retention.sinceMs) return undefined;
-      // An expiry is left to the write that removes the value, which would otherwise record it a second time.
-      const live = next ?? (current && { ...current, ttlMs: Math.max(1, current.ttlMs) });
-      history = withCurrent(stored, live, retention, nowMs);
-    } else {
-      history = withCurrent(stored, current, retention, nowMs);
-      if (!addWrite(history, next, revision, origin) && current === undefined) return undefined;
+    const retention = isValue || isPendingWrite(row) ? retentionOf(policies.at(key)) : undefined;
+    if (retention === undefined) return;
+    const write: KeyWrite = {
+      key,
+      retention,
+      stored: storedHistory(this.#take(HISTORY + key), time.timestamp),
+      current: currentValueOf(this.#take(isValue ? row.key : DATA + key), time.timestamp),
+      next: isValue ? currentValueOf(row.envelope, time.timestamp) : undefined,
+      kind: isValue ? (committed ? "resolve" : "write") : "intent",
+      origin: committed ?? this.#origin,
+      revision: revision + 1,
+    };
+    const rows = this.#clock
+      ? recordWrite(context.overlay, write, this.#clock)
+      : recordInOneRow(write, this.#origin.timeMs, time.timestamp);
+    let bytes = 0;
+    for (const each of rows) {
+      history.push(each);
+      bytes += each.envelope?.length ?? 0;
     }
-    trim(history, retention, nowMs);
-    const last = history.versions.at(-1);
-    if (last !== undefined) last.value = null;
-    history.updatedMs = Math.max(nowMs, retention.sinceMs);
-    const value = toBytes(KeyHistory, history);
-    return encodeEnvelope(HISTORY + key, value, revision, time.timestamp + retention.maxAgeMs + EXPIRY_MARGIN_MS);
+    this.#writtenBytes += bytes;
+    sink?.onValuesRead?.(bytes);
+  }
+
+  /** A row that was read ahead serves once, because it is about to be written. */
+  #take(engineKey: string): Buffer | undefined {
+    const envelope = this.#ahead.get(engineKey);
+    if (envelope === undefined) return verifiedRow(this.#region.context.overlay, engineKey);
+    this.#ahead.delete(engineKey);
+    return envelope ?? undefined;
   }
 }
 
 /**
- * A restore commits an intent without leaving a version. Such a key needs a history row, whose checksum then shows
- * that a change is missing. A procedure's intents do not have their writes yet, so every exclusive one counts.
+ * A restore commits an intent, and adds the version to the key's history row, which must therefore exist. A procedure's
+ * intents do not have their writes yet, so every exclusive one counts.
  */
 function isPendingWrite({ key, envelope }: Row): boolean {
   return envelope !== undefined && key.startsWith(INTENTS) && TxnIntent.decode(valueIn(envelope)).id !== "";

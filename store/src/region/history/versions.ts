@@ -2,14 +2,13 @@
  * The rules of one key's history (docs/internals/history.md). Pure. Apply stores their results, so changing one needs a
  * feature level.
  */
-import { crc32 } from "@rhea/common";
-import { ChangeKind, POLICY_LIMITS, type KeyHistory, type KeyVersion, type Origin } from "@rhea/proto";
+import { EMPTY_BYTES, crc32 } from "@rhea/common";
+import { ChangeKind, POLICY_LIMITS, type HistoryLimits, type KeyVersion, type Origin } from "@rhea/proto";
+import type { StoredHistory, StoredVersion } from "@rhea/proto";
 import type { Part } from "../policies/policy-index.js";
+import { CLOCK_SKEW_MS } from "./clock.js";
 
 const { CHANGE_PUT, CHANGE_DELETE, CHANGE_EXPIRE } = ChangeKind;
-
-/** Clocks that differ by more than this are wrong. */
-export const CLOCK_SKEW_MS = 60_000;
 
 /** What the policies of a key keep together: the most that any of them asks for. */
 export interface Retention {
@@ -17,18 +16,21 @@ export interface Retention {
   readonly maxAgeMs: number;
   /** Every write since this Unix time has left a version. */
   readonly sinceMs: number;
+  /** The end of the last time whose changes are lost; 0 if there is none. */
+  readonly gapEndMs: number;
 }
 
 export const keepsHistory = ({ policy }: Part): boolean => policy.history !== null;
 
 export function retentionOf(parts: readonly Part[]): Retention | undefined {
   let most: Retention | undefined;
-  for (const { policy, sinceMs } of parts) {
+  for (const { policy, sinceMs, gaps } of parts) {
     if (policy.history === null) continue;
     most = {
       versions: Math.max(policy.history.versions, most?.versions ?? 0),
       maxAgeMs: Math.max(policy.history.maxAgeMs, most?.maxAgeMs ?? 0),
       sinceMs: Math.min(sinceMs, most?.sinceMs ?? Infinity),
+      gapEndMs: gaps.reduce((endMs, { untilMs }) => Math.max(endMs, untilMs), most?.gapEndMs ?? 0),
     };
   }
   return most;
@@ -50,41 +52,65 @@ export interface CurrentValue {
   readonly ttlMs: number;
 }
 
-const BLANK: KeyVersion = {
-  kind: CHANGE_PUT,
-  revision: 0,
-  timeMs: 0,
-  author: "",
-  value: null,
-  ttlMs: 0,
-  isUnrecorded: false,
-};
+/** The value as if its TTL had not ended yet. */
+export const unexpired = (current: CurrentValue | undefined): CurrentValue | undefined =>
+  current && current.ttlMs <= 0 ? { ...current, ttlMs: 1 } : current;
 
-/** Leaders' clocks differ, but versions must be in the order of their times. */
-function append({ versions }: KeyHistory, change: Partial<KeyVersion> & Pick<KeyVersion, "timeMs">): KeyVersion {
-  const version = { ...BLANK, ...change, timeMs: Math.max(change.timeMs, versions.at(-1)?.timeMs ?? 0) };
+/** The stored time at which the key's TTL ends; 0 if there is none, or it is from before the policy. */
+export const knownDeadlineMs = (stored: StoredHistory | undefined, retention: Retention | undefined): number =>
+  stored !== undefined && stored.updatedMs >= (retention?.sinceMs ?? 0) ? stored.deadlineMs : 0;
+
+/**
+ * The history time at which the value's TTL ends; 0 if it has none. TTLs run on region time, which may lag, so a known
+ * deadline moves if the value has outlived it.
+ */
+export function deadlineOf(current: CurrentValue | undefined, knownMs: number, nowMs: number): number {
+  if (current === undefined || current.ttlMs === Infinity) return 0;
+  return knownMs > (current.ttlMs > 0 ? nowMs : 0) ? knownMs : nowMs + current.ttlMs;
+}
+
+function emptyHistory(wasAbsent: boolean): StoredHistory {
+  return {
+    versions: [],
+    wasAbsent,
+    checksum: 0,
+    updatedMs: 0,
+    index: EMPTY_BYTES,
+    maxAgeMs: 0,
+    deadlineMs: 0,
+    purgedMs: 0,
+  };
+}
+
+/** The history time keeps versions in the order of their times. Those of level 14 have their leaders' wall times. */
+function append({ versions }: StoredHistory, kind: ChangeKind, atMs: number): KeyVersion {
+  const timeMs = Math.max(atMs, versions.at(-1)?.timeMs ?? 0);
+  const version = { kind, revision: 0, timeMs, author: "", value: null, ttlMs: 0, isUnrecorded: false };
   versions.push(version);
   return version;
 }
 
 /**
  * Completes a stored history from the key's own row, and may change `stored` for it. The last version gets its value.
- * An expiry, and any change that has left no version, become versions too.
+ * An expiry, and any change that has left no version, become versions too. The expiry is dated at `deadlineMs`.
  */
 export function withCurrent(
-  stored: KeyHistory | undefined,
+  stored: StoredHistory | undefined,
   current: CurrentValue | undefined,
   retention: Retention | undefined,
   nowMs: number,
-): KeyHistory {
-  const { sinceMs = Infinity, maxAgeMs = 0 } = retention ?? {};
-  const history = stored ?? { versions: [], wasAbsent: current === undefined, checksum: 0, updatedMs: 0 };
+  deadlineMs = nowMs + (current?.ttlMs ?? 0),
+): StoredHistory {
+  const { sinceMs = Infinity, maxAgeMs = 0, gapEndMs = 0 } = retention ?? {};
+  const history = stored ?? emptyHistory(current === undefined);
   const checksum = current === undefined ? 0 : crc32(current.value);
   let last = history.versions.at(-1);
   if ((last?.kind === CHANGE_PUT) !== (current !== undefined) || checksum !== history.checksum) {
     // It was made before history was kept, unless a restore or a failover has lost its version.
-    const timeMs = stored !== undefined && stored.updatedMs >= sinceMs ? nowMs : 0;
-    last = append(history, { kind: current === undefined ? CHANGE_DELETE : CHANGE_PUT, timeMs, isUnrecorded: true });
+    const latestMs = gapEndMs > history.updatedMs ? Math.min(gapEndMs, nowMs) : nowMs;
+    const timeMs = stored !== undefined && stored.updatedMs >= sinceMs ? latestMs : 0;
+    last = append(history, current === undefined ? CHANGE_DELETE : CHANGE_PUT, timeMs);
+    last.isUnrecorded = true;
   }
   history.checksum = checksum;
   if (current === undefined || last === undefined) return history;
@@ -96,7 +122,7 @@ export function withCurrent(
   // A renewal may have given it a longer one.
   last.ttlMs = current.ttlMs === Infinity ? 0 : Math.max(writtenTtlMs, current.ttlMs);
   if (current.ttlMs <= 0) {
-    append(history, { kind: CHANGE_EXPIRE, timeMs: nowMs + current.ttlMs });
+    append(history, CHANGE_EXPIRE, Math.min(deadlineMs, nowMs));
     history.checksum = 0;
   }
   return history;
@@ -104,7 +130,7 @@ export function withCurrent(
 
 /** Adds a write to a history that is complete. Deleting an absent key is no change, for which it returns false. */
 export function addWrite(
-  history: KeyHistory,
+  history: StoredHistory,
   next: CurrentValue | undefined,
   revision: number,
   origin: Origin,
@@ -112,7 +138,8 @@ export function addWrite(
   if (next === undefined && history.versions.at(-1)?.kind !== CHANGE_PUT) return false;
   const ttlMs = next === undefined || next.ttlMs === Infinity ? 0 : next.ttlMs;
   const { author, timeMs } = origin;
-  append(history, { kind: next === undefined ? CHANGE_DELETE : CHANGE_PUT, revision, author, timeMs, ttlMs });
+  const added = append(history, next === undefined ? CHANGE_DELETE : CHANGE_PUT, timeMs);
+  [added.revision, added.author, added.ttlMs] = [revision, author, ttlMs];
   // Either their clock or this write's was wrong, so their times are only upper bounds.
   for (const version of history.versions) version.isUnrecorded ||= version.timeMs > timeMs + CLOCK_SKEW_MS;
   history.checksum = next === undefined ? 0 : crc32(next.value);
@@ -120,16 +147,51 @@ export function addWrite(
 }
 
 /** Drops the oldest versions, and the values beyond the limit on bytes. */
-export function trim(history: KeyHistory, { versions: count, maxAgeMs }: Retention, nowMs: number): void {
+export function trim(history: StoredHistory, { versions: count, maxAgeMs }: HistoryLimits, nowMs: number): void {
   const { versions } = history;
   const atCutoff = versions.findLastIndex(({ timeMs }) => timeMs <= nowMs - maxAgeMs);
   if (versions.splice(0, Math.max(versions.length - count, atCutoff)).length > 0) history.wasAbsent = false;
-  let bytes = 0;
-  const earlier = versions.slice(0, -1).filter(({ value }) => value !== null);
-  for (const version of earlier.toReversed()) {
-    bytes += version.value?.length ?? 0;
-    if (version !== earlier.at(-1) && bytes > POLICY_LIMITS.historyBytes) version.value = null;
+  let bytes: number | undefined;
+  for (let at = versions.length - 2; at >= 0; at--) {
+    const version = versions[at];
+    if (!version?.value) continue;
+    const isLatest = bytes === undefined;
+    bytes = (bytes ?? 0) + (version.bytes ?? version.value.length);
+    if (!isLatest && bytes > POLICY_LIMITS.historyBytes) version.value = null;
   }
+}
+
+/** Takes the times from versions that a wrong clock has dated in the future. They were written by `nowMs`. */
+export function dropFutureTimes(history: StoredHistory, nowMs: number): void {
+  if (!isDatedAhead(history, nowMs)) return;
+  for (const version of history.versions)
+    if (version.timeMs > nowMs) [version.timeMs, version.isUnrecorded] = [nowMs, true];
+  history.purgedMs = Math.min(history.purgedMs, nowMs);
+}
+
+const isDatedAhead = ({ versions }: StoredHistory, nowMs: number): boolean =>
+  (versions.at(-1)?.timeMs ?? 0) > nowMs + CLOCK_SKEW_MS;
+
+/** The limits of a key. Without a policy, it keeps the age that it had last. Undefined for such a row of level 14. */
+export function limitsOf({ maxAgeMs }: StoredHistory, retention: Retention | undefined): HistoryLimits | undefined {
+  return retention ?? (maxAgeMs === 0 ? undefined : { versions: POLICY_LIMITS.maxVersions, maxAgeMs });
+}
+
+/** When the history next loses a version, or ends. 0: it is beyond its limits. Infinity: only a write changes it. */
+export function trimDueMs(history: StoredHistory, retention: Retention | undefined, nowMs: number): number {
+  const { versions, updatedMs, maxAgeMs } = history;
+  const limits = limitsOf(history, retention);
+  if (limits === undefined) return Infinity;
+  if (maxAgeMs !== limits.maxAgeMs || versions.length > limits.versions || isDatedAhead(history, nowMs)) return 0;
+  const [first, second] = versions;
+  if (second === undefined && first?.kind === CHANGE_PUT && retention !== undefined) return Infinity;
+  return ((second ?? first)?.timeMs ?? updatedMs) + maxAgeMs;
+}
+
+/** Whether a history that was trimmed at `nowMs` has nothing left to tell. */
+export function hasEnded(history: StoredHistory, retention: Retention | undefined, nowMs: number): boolean {
+  const dueMs = trimDueMs(history, retention, nowMs);
+  return history.versions.length <= 1 && dueMs > 0 && dueMs <= nowMs;
 }
 
 /**
@@ -137,16 +199,17 @@ export function trim(history: KeyHistory, { versions: count, maxAgeMs }: Retenti
  * text that says why if that is not known.
  */
 export function versionAt(
-  { versions, wasAbsent }: KeyHistory,
+  { versions, wasAbsent }: StoredHistory,
   atMs: number,
-  nowMs: number,
-): KeyVersion | string | undefined {
+  gapEndMs: number,
+): StoredVersion | string | undefined {
   const at = versions.findLastIndex(({ timeMs }) => timeMs <= atMs);
   const [version, next] = [versions[at], versions[at + 1]];
-  if (next?.isUnrecorded === true) return "the time of its next change was not recorded";
-  if ((next?.timeMs ?? 0) > nowMs + CLOCK_SKEW_MS) return "its next version is dated in the future, by a wrong clock";
+  if (next?.isUnrecorded === true) return "the time of its next change was not recorded, or came from a wrong clock";
   if (version === undefined)
     return wasAbsent ? undefined : `its versions before ${new Date(next?.timeMs ?? 0).toISOString()} were trimmed`;
+  // Another region may still have the wrong time for the rest of its transaction.
+  if (version.isUnrecorded && version.timeMs > 0 && atMs < gapEndMs) return "its last change came from a wrong clock";
   if (version.kind !== CHANGE_PUT) return undefined;
   return version.value === null ? "its value was purged, or dropped for its size" : version;
 }

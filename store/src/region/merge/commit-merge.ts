@@ -94,6 +94,7 @@ function takeState(
   state.intents.include(source.intents, source.descriptor);
   state.policies.include(source.policies.slice(source.descriptor), source.descriptor);
   state.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);
+  if ((source.historyClock?.timeMs ?? 0) > (target.historyClock?.timeMs ?? 0)) state.historyClock = source.historyClock;
   target.watchWaits.wakeAll();
   // The revision of a key's region must never decrease: versions, fencing tokens and range tombstones rely on it.
   state.revision = Math.max(target.revision, source.revision) + 1;

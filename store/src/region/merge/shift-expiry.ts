@@ -14,6 +14,7 @@ import {
   POLICIES,
   SEQUENCES,
   TXN_RECORDS,
+  VERSIONS,
   rowRanges,
 } from "../../format/keys.js";
 import { encodeEnvelope, expiryGroupOf, expiryOf, revisionOf, valueIn } from "../../format/value-envelope.js";
@@ -26,6 +27,7 @@ const WITH_EXPIRY: Record<RowPrefix, ((value: Buffer, endsAt: number) => Uint8Ar
   [DATA]: undefined,
   [KEYSPACES]: undefined,
   [HISTORY]: undefined,
+  [VERSIONS]: undefined,
   [POLICIES]: undefined,
   [LOCKS]: (value, endsAt) => encodeLock({ ...decodeLock(value), endsAt }),
   [SEQUENCES]: undefined,

@@ -4,9 +4,11 @@ import type { KeyRange } from "@rhea/common";
 import { FenceMode, LostInterval, KeyPolicy, POLICY_LIMITS, PolicyPart } from "@rhea/proto";
 import { asksForNothing, inventoryKey, toBytes, type Command } from "@rhea/proto";
 import { POLICIES } from "../../format/keys.js";
+import type { HistoryClock } from "../../format/region-record.js";
 import { encodeEnvelope } from "../../format/value-envelope.js";
 import type { StateChange } from "../apply/outcome.js";
 import { writeRevision, type Row } from "../apply/write-revision.js";
+import { CLOCK_SKEW_MS, isSettled } from "../history/clock.js";
 import type { Region } from "../region.js";
 import type { ReplicatedState } from "../replicated-state.js";
 import { encodeParts, isOf, partOf, type Part } from "./policy-index.js";
@@ -100,6 +102,26 @@ export function prepareFinishPolicies(region: Region, { value }: Command): State
     return { ...part, end, gaps: [...part.gaps.filter(isKept), gap] };
   };
   return replaceParts(region, region.policies.parts.map(finished));
+}
+
+/**
+ * Follows the correction of a history time that was ahead. The times that it has given out become a gap, because they
+ * will come again. Versions may have been deleted for an age that they did not have.
+ */
+export function correctPolicyTimes(region: Region, wrong: HistoryClock, nowMs: number): StateChange {
+  const corrected = (part: Part): Part => {
+    const { history } = part.policy;
+    if (history === null) return part;
+    const gap = { fromMs: wrong.skippedUntilMs - 1, untilMs: wrong.timeMs + 1 };
+    const isNear = ({ fromMs, untilMs }: LostInterval): boolean =>
+      fromMs < gap.untilMs + CLOCK_SKEW_MS && untilMs > gap.fromMs - CLOCK_SKEW_MS;
+    for (const { fromMs, untilMs } of part.gaps.filter(isNear))
+      [gap.fromMs, gap.untilMs] = [Math.min(gap.fromMs, fromMs), Math.max(gap.untilMs, untilMs)];
+    const gaps = [...part.gaps.filter((each) => !isNear(each) && each.untilMs > nowMs - history.maxAgeMs), gap];
+    const sinceMs = Math.min(nowMs, Math.max(part.sinceMs, isSettled(wrong) ? wrong.timeMs - history.maxAgeMs : 0));
+    return { ...part, gaps, sinceMs, extendedAtMs: Math.min(nowMs, part.extendedAtMs) };
+  };
+  return replaceParts(region, region.policies.parts.map(corrected));
 }
 
 /**

@@ -45,6 +45,11 @@ export class PolicyIndex {
     return this.#rows.size === 0;
   }
 
+  /** An object that stays the same until a policy changes. */
+  get generation(): object {
+    return (this.#segments ??= this.#divide());
+  }
+
   get parts(): Part[] {
     return [...this.#rows.keys()].sort().flatMap((start) => this.#partsFrom(start));
   }

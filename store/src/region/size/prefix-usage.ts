@@ -3,8 +3,8 @@
  * write, and an occasional count corrects its error.
  */
 import { createOrderedMap, intersection, prefixEnd, toLatin1, type KeyRange } from "@rhea/common";
-import type { Extent, PrefixUsageInit } from "@rhea/proto";
-import { DATA, HISTORY, LOCKS, POLICIES, SEQUENCES, namespaceRange } from "../../format/keys.js";
+import { rowPrefixes, userKeyOf, type Extent, type PrefixUsageInit } from "@rhea/proto";
+import { KEYSPACES, namespaceRange } from "../../format/keys.js";
 import {
   MIN_SAMPLES,
   SAMPLE_BYTES,
@@ -14,13 +14,10 @@ import {
   type KeySample,
 } from "../../overlay/key-sample.js";
 
-/** The rows that count as usage. Intents and transaction records last only for a moment. */
-export const NAMESPACES: readonly string[] = [DATA, HISTORY, LOCKS, POLICIES, SEQUENCES];
-
-/** What rows with this engine key add to usage. History and policies take bytes, but are no keys to their user. */
-export function usageOf(engineKey: string, extent: Extent): Extent {
-  return engineKey.startsWith(HISTORY) || engineKey.startsWith(POLICIES) ? { bytes: extent.bytes, keys: 0 } : extent;
-}
+/**
+ * The rows that count as usage. Intents and transaction records last only for a moment, and keyspaces count their own.
+ */
+export const NAMESPACES: readonly string[] = rowPrefixes("restored").filter((prefix) => prefix !== KEYSPACES);
 
 /** Three standard errors must stay within the larger of these. */
 const TOLERANCE = { bytes: 1 << 20, ratio: 0.1 } as const;
@@ -81,7 +78,7 @@ export class UsagePart {
 
   /** Forgets the last count, and any that is running. */
   reset(sample: KeySample): void {
-    this.#sampled = totalOf(sample.keysIn(this.ranges).map((row) => usageOf(row.key, row)));
+    this.#sampled = totalOf(sample.keysIn(this.ranges));
     this.#correction = undefined;
     this.#since = { sampledBytes: 0, writtenBytes: 0 };
   }
@@ -141,8 +138,8 @@ export class PrefixUsage {
   /** Call it with every write or deletion of a row, and with the change of the sample's estimate. */
   onWrite(engineKey: string, bytes: number, change: Extent | undefined): void {
     if (!NAMESPACES.includes(engineKey.charAt(0))) return;
-    for (let node = this.#longestPrefixOf(engineKey.slice(1)); node !== undefined; node = node.parent) {
-      node.part.onWrite(bytes, change && usageOf(engineKey, change));
+    for (let node = this.#longestPrefixOf(userKeyOf(engineKey)); node !== undefined; node = node.parent) {
+      node.part.onWrite(bytes, change);
       this.hasChanged ||= change !== undefined;
     }
   }

@@ -76,7 +76,7 @@ export class RegionSize implements Extent {
     if (this.#state === "exact" || this.isEstimated) return undefined;
     if (!this.#isSampled && !isSmall(this.#size)) return "sampling";
     const hasMoved = Math.abs(expectedSamples(this.#estimate) - this.#scannedSamples) > this.#scannedSamples / 8;
-    return this.#state === "guess" || this.keys === 0 || hasMoved ? "urgent" : "routine";
+    return this.#state === "guess" || this.bytes === 0 || hasMoved ? "urgent" : "routine";
   }
 
   /** Call it with every write or deletion of a row. */
@@ -106,7 +106,7 @@ export class RegionSize implements Extent {
 
   /** Takes the size of one of `count` parts of a split. `whole` may be this object. */
   inherit(whole: RegionSize, count: number): void {
-    if (whole.keys === 0 && whole.#state === "exact") this.setExact(whole.#size);
+    if (whole.bytes === 0 && whole.#state === "exact") this.setExact(whole.#size);
     else this.reset({ bytes: whole.bytes / count, keys: whole.keys / count }, whole.#isSampled);
   }
 

@@ -1,4 +1,4 @@
-import type { Extent } from "@rhea/proto";
+import { userKeyOf, type Extent } from "@rhea/proto";
 import { totalOf, type WeightedKey } from "../../overlay/key-sample.js";
 
 /**
@@ -10,7 +10,7 @@ export function chooseSplitKeys(rows: readonly WeightedKey[], count: number, lim
   const by = total.keys / limit.keys > total.bytes / limit.bytes ? "keys" : "bytes";
   // Without the namespace byte, a user key's rows in all namespaces count together.
   const sorted = rows
-    .map((row) => ({ key: row.key.slice(1), weight: row[by] }))
+    .map((row) => ({ key: userKeyOf(row.key), weight: row[by] }))
     .sort((a, b) => (a.key < b.key ? -1 : 1));
   const cuts: { key: string; below: number }[] = [];
   let below = 0;

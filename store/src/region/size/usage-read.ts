@@ -3,9 +3,18 @@
  * and sequences are keys here, as they are for quotas.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, intersection, toLatin1 } from "@rhea/common";
-import { groupsOf, type Extent, type Read, type ReadResultInit, type UsageQuery, type UsageRunInit } from "@rhea/proto";
-import { namespaceRange } from "../../format/keys.js";
-import { userExtent } from "../../overlay/key-sample.js";
+import {
+  decodeStoredHistory,
+  userKeyOf,
+  groupsOf,
+  type Extent,
+  type Read,
+  type ReadResultInit,
+  type UsageQuery,
+  type UsageRunInit,
+} from "@rhea/proto";
+import { HISTORY, VERSIONS, namespaceRange } from "../../format/keys.js";
+import { keysInRow, userExtent } from "../../overlay/key-sample.js";
 import { checkRange } from "../commands/checks.js";
 import type { ExpiryFilter } from "../expiry/expiry-filter.js";
 import { scan } from "../read-rows.js";
@@ -33,14 +42,14 @@ export async function readUsage(
     const { entries = [], more, lastKey } = await scan(region, read, sink, expiryFilter, undefined, namespace);
     const rows = entries.map(({ key = EMPTY_BYTES, value = EMPTY_BYTES }) => ({
       key: toLatin1(key),
-      keys: 1,
-      bytes: key.length + value.length,
+      keys: keysInRow(namespace),
+      bytes: key.length + value.length + (namespace === HISTORY ? bytesOfVersions(key, value) : 0),
     }));
     return { rows, lastKey: more === true ? (lastKey ? toLatin1(lastKey) : rows.at(-1)?.key) : undefined };
   };
   const pages = query.sampled
     ? NAMESPACES.map((namespace) => estimate(region, read, namespace))
-    : await Promise.all(NAMESPACES.map(count));
+    : await Promise.all(NAMESPACES.filter((namespace) => namespace !== VERSIONS).map(count));
   // The next page begins at one key for all namespaces.
   const [lastKey] = pages.flatMap((page) => page.lastKey ?? []).sort();
   const rows = pages
@@ -50,6 +59,12 @@ export async function readUsage(
   return { runs: runsOf(rows, query), ...(lastKey !== undefined && { more: true, lastKey: fromLatin1(lastKey) }) };
 }
 
+/** The index of a key's history has the sizes of its versions, which spares reading their rows. */
+function bytesOfVersions(key: Uint8Array, historyRow: Uint8Array): number {
+  const { versions } = decodeStoredHistory(historyRow);
+  return versions.reduce((sum, { bytes }) => sum + (bytes === undefined ? 0 : key.length + bytes), 0);
+}
+
 function estimate({ context, descriptor }: RegionView, read: Read, namespace: string): Page {
   checkRange(read.key, read.endKey);
   const { start, end } = intersection({ start: toLatin1(read.key), end: toLatin1(read.endKey) }, descriptor);
@@ -57,7 +72,7 @@ function estimate({ context, descriptor }: RegionView, read: Read, namespace: st
   let keyBytes = 0;
   for (const sampled of context.sample.keysIn([namespaceRange(namespace, start, end)])) {
     if (keyBytes >= context.limits.scanBytes) return { rows, lastKey: rows.at(-1)?.key };
-    rows.push({ key: sampled.key.slice(namespace.length), ...userExtent(sampled) });
+    rows.push({ key: userKeyOf(sampled.key), ...userExtent(sampled) });
     keyBytes += sampled.key.length;
   }
   return { rows };

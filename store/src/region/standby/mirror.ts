@@ -1,13 +1,23 @@
 /** Applies CMD_MIRROR, which writes rows of the primary's archive into a standby's region. */
 import { RheaError } from "@rhea/common";
 import { ROW_OVERHEAD } from "@rhea/etcd";
-import { FenceMode, keyspaceAt, decodeLock, encodeLock, type Command, type Extent, type StoredRow } from "@rhea/proto";
-import { KEYSPACES, LOCKS } from "../../format/keys.js";
+import {
+  FenceMode,
+  VERSION_ROWS_LEVEL,
+  keyspaceAt,
+  decodeLock,
+  encodeLock,
+  type Extent,
+  type StoredRow,
+} from "@rhea/proto";
+import { HISTORY, KEYSPACES, LOCKS } from "../../format/keys.js";
 import { encodeEnvelope, valueIn } from "../../format/value-envelope.js";
 import { decodeMirror } from "../commands/standby.js";
 import { whyUnsplittable } from "../keyspace/unsplittable.js";
 import type { Region } from "../region.js";
 import type { StateChange } from "../apply/outcome.js";
+import type { EntryCommand } from "../apply/read-entry.js";
+import { raiseHistoryTime } from "../history/entry-time.js";
 import { writeRevision, type Row } from "../apply/write-revision.js";
 import { supersededError } from "./fence.js";
 
@@ -36,7 +46,10 @@ async function keyspaceSizeAfter({ context, size }: Region, rows: readonly Store
 }
 
 /** Changes nothing. */
-export async function prepareMirror(region: Region, command: Command): Promise<RheaError | StateChange> {
+export async function prepareMirror(
+  region: Region,
+  { command, origin, featureLevel }: EntryCommand,
+): Promise<RheaError | StateChange> {
   const { generation, revision, rows } = decodeMirror(command);
   const { fence, regionId, descriptor, context } = region;
   if (fence?.mode !== FenceMode.FENCE_MIRROR)
@@ -53,7 +66,13 @@ export async function prepareMirror(region: Region, command: Command): Promise<R
       region,
       state,
       rows.map((row) => encodeRow(row, region.revision + 1, region.time.timestamp)),
+      undefined,
+      // The histories are among the mirrored rows.
+      [],
     );
+    // Only a region with a history time is trimmed after a promotion.
+    if (featureLevel >= VERSION_ROWS_LEVEL && rows[0]?.key.startsWith(HISTORY))
+      raiseHistoryTime(state, origin?.timeMs ?? 0);
     if (size !== undefined && whyUnsplittable(descriptor, context.overlay) !== undefined) region.size.setExact(size);
   };
 }

@@ -1,6 +1,6 @@
 /** The reads of a standby's agent. They pass the fence, and wait for no transaction. */
 import { RheaError, RowBlockWriter, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
-import { Fence, toBytes, type Read, type ReadResultInit } from "@rhea/proto";
+import { userKeyOf, Fence, toBytes, type Read, type ReadResultInit } from "@rhea/proto";
 import { USER_NAMESPACES, namespaceRange } from "../../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvRange } from "../../kv/engine.js";
@@ -41,13 +41,16 @@ export async function readStoredRows(region: RegionView, read: Read): Promise<Re
     throw new RheaError("INVALID_ARGUMENT", `a read of rows needs one of the kinds ${USER_NAMESPACES.join(", ")}`);
   const range = namespaceRange(read.rowKind, toLatin1(read.key), toLatin1(read.endKey));
   const [block, nowMs] = [new RowBlockWriter(), region.time.now()];
+  let lastKey: string | undefined;
   for await (const slice of read.expiredOnly ? dueRows(region, range, nowMs) : allRows(region, range)) {
     for (const { key, value: envelope } of slice) {
       const [value, expiresAtMs] = [decodeEnvelope(key, envelope), expiryOf(envelope) - nowMs];
       if (read.expiredOnly && expiresAtMs > 0) continue;
+      // The next page begins after a user key, which may have several rows.
+      if (lastKey !== undefined && lastKey !== userKeyOf(key))
+        return { value: block.finish(), more: true, lastKey: fromLatin1(lastKey) };
       block.add({ kind: "put", key, value: read.expiredOnly ? value.subarray(0, 0) : value, expiresAtMs });
-      if (block.byteLength >= PAGE.bytes || block.rowCount >= PAGE.rows)
-        return { value: block.finish(), more: true, lastKey: fromLatin1(key.slice(1)) };
+      if (block.byteLength >= PAGE.bytes || block.rowCount >= PAGE.rows) lastKey = userKeyOf(key);
     }
   }
   return { value: block.finish() };

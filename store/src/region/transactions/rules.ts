@@ -123,13 +123,19 @@ function prepare(view: View, command: Command, context: ApplyContext): Decision 
     return after.id === id ? (after.token ?? revision) : revision;
   });
   const changes = [...changed].map(([key, row]) => ({ key, value: encodeIntentRow(row) }));
-  const result = { values, tokens, ranges: ranges && [...ranges.parts.values()], endKey: ranges?.endKey };
+  const result = {
+    values,
+    tokens,
+    ranges: ranges && [...ranges.parts.values()],
+    endKey: ranges?.endKey,
+    historyMs: context.historyMs,
+  };
   return { result: { applied: true, value: toBytes(TxnResult, result) }, changes };
 }
 
 /** The commit point: evaluates the client's command, writes this region's keys, and stores the transaction record. */
 function commit(localView: View, command: Command, context: ApplyContext): Decision {
-  const { id, failure, failedEntry, startKey, tokens, values } = stepOf(command);
+  const { id, failure, failedEntry, startKey, tokens, values, historyMs } = stepOf(command);
   const isProcedure = command.kind === CommandKind.CMD_EXECUTE;
   if (failure === TxnFailure.TXN_RESULT_TOO_LARGE)
     return isProcedure ? valuesTooLarge(command, 0) : tooLarge(command.entries);
@@ -156,8 +162,10 @@ function commit(localView: View, command: Command, context: ApplyContext): Decis
     ? EXECUTE_RULE.decide(view, command, { ...context, expiryOf })
     : evaluate(view, command, { ...context, revisionOf });
   const computed = new Map(decision.changes.filter(({ key }) => intents.has(key)).map((one) => [one.key, one]));
-  // Committing an intent without a write is the same as aborting it, which needs no record.
-  if (decision.result.applied !== true || (computed.size === 0 && !remote.some(isWrite))) return decision;
+  // Committing an intent without a write is the same as aborting it, which needs no record. But a region with history
+  // must learn the commit's time, so that it dates later writes of the keys that were read after it.
+  const hasWrites = computed.size > 0 || remote.some(isWrite) || (historyMs > 0 && decision.changes.length > 0);
+  if (decision.result.applied !== true || !hasWrites) return decision;
   const record = toBytes(TxnRecord, {
     id,
     entries: [...intents].map(([engineKey, { key }]) => ({

@@ -40,6 +40,7 @@ const PART_OF = {
   s: "sequences",
   k: "locks",
   t: "values",
+  v: "values",
   x: "values",
   sessions: "sessions",
 } as const satisfies Record<RowSection, Part>;
@@ -124,13 +125,19 @@ function membersOf({ descriptor, confState, mergeState }: StoredState): unknown 
   ];
 }
 
-const countersOf = ({ applied: { index, term, revision, timestamp, sequenceFloor }, fence }: StoredState): unknown => [
+const countersOf = ({
+  applied: { index, term, revision, timestamp, sequenceFloor, historyClock },
+  fence,
+}: StoredState): unknown => [
   index,
   term,
   revision,
   timestamp,
   // Omitted when absent, so that all releases compute the same digest.
   ...(sequenceFloor === undefined ? [] : [sequenceFloor]),
+  ...(historyClock === undefined
+    ? []
+    : [historyClock.timeMs, historyClock.skippedFromMs, historyClock.skippedUntilMs, historyClock.settledAtMs]),
   ...(fence === undefined ? [] : [fence.generation, fence.mode, fence.record]),
 ];
 

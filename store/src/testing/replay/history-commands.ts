@@ -51,9 +51,15 @@ export async function recordHistoryCommands(log: Recorder): Promise<void> {
   await log.call("purge", { kind: Kind.CMD_PURGE_HISTORY, entries: [{ key: bytes("h/a") }] });
   await log.call("keep history for longer", setPolicy({ versions: 3, maxAgeMs: 2 * maxAgeMs }));
   log.nowMs += 3 * maxAgeMs;
-  await log.log("sweep a history", sweep("hh/a"));
+  await log.call("put with history after a pause", put("h/c", "2"));
+  await log.call("put the same value", put("h/c", "2"));
+  await log.log("trim", { kind: Kind.CMD_TRIM_HISTORY, entries: ["h/a", "h/b"].map((key) => ({ key: bytes(key) })) });
   await log.call("remove the policy", setPolicy(null));
-  const stored = toBytes(KeyHistory, { wasAbsent: true, updatedMs: 1 });
+  const stored = toBytes(KeyHistory, {
+    versions: [{ value: bytes("1"), timeMs: 1 }, { timeMs: 2 }],
+    updatedMs: 2,
+    maxAgeMs,
+  });
   await log.call("restore a history", {
     kind: Kind.CMD_RESTORE_HISTORY,
     entries: [{ key: bytes("h/d"), value: stored, ttlMs: maxAgeMs }],

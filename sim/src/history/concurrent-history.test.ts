@@ -1,0 +1,89 @@
+/** Checks history under concurrent writers, with wrong clocks, kills, splits, merges and a restore. */
+import assert from "node:assert/strict";
+import * as fc from "fast-check";
+import { createClient } from "@rhea/client";
+import { sleep } from "@rhea/common";
+import { KEY_HISTORY_LIMITS, KeyHistoryWorkload } from "@rhea/linearizability";
+import { policyCallsOf } from "@rhea/proto";
+import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
+import { finishCall, splitAt } from "../merges/merge-context.js";
+import { ADMIN_FAULTS } from "../world/admin-faults.js";
+import { processEnvironment } from "../world/process-environment.js";
+import { LIMIT_MS, backUp, injectFault, restoreInto, settle, start, type World } from "./testing/world.js";
+
+const [WRITERS, READERS] = [4, 3];
+/** More than the stores' clocks are off at their start. */
+const SKEW_MS = 6_000;
+const DAY_MS = 86_400_000;
+
+/** Sets a store's clock wrong, by seconds or by a day, and corrects it later. */
+function disturbClock({ cluster }: World, isGross: boolean): void {
+  const { random, stores, later } = cluster;
+  const store = random.pick(stores());
+  const { engine } = store;
+  const deltaMs = isGross ? random.pick([DAY_MS, -DAY_MS, 90_000, -90_000]) : random.between(-3_000, 3_000);
+  store.jumpWall(deltaMs);
+  // A restart corrects it too.
+  later(500, 3_000, () => store.jumpWall(store.engine === engine ? -deltaMs : 0));
+}
+
+/** Runs the clients and the faults for a time, and then `atEnd` while the clients are still running. */
+async function runLoad(world: World, workload: KeyHistoryWorkload, forMs: number, atEnd?: () => Promise<void>) {
+  const { cluster } = world;
+  const { queue, random } = cluster;
+  const ending = new AbortController();
+  const callers = Array.from({ length: WRITERS + READERS }, async (_, at) => {
+    const env = processEnvironment(cluster, `caller${at}`);
+    const kv = createClient({ pd: cluster.pd, timeoutMs: 20_000 }, env);
+    while (!ending.signal.aborted) {
+      await (at < WRITERS ? workload.write(kv) : workload.read(kv));
+      await sleep(env.scheduler, random.between(0, 200));
+    }
+    await kv.close();
+  });
+  for (const endMs = queue.nowMs + forMs; queue.nowMs < endMs;) {
+    await queue.runUntil(queue.nowMs + random.between(500, 3_000));
+    if (random.chance(0.3)) disturbClock(world, cluster.seed % 3 === 0 && queue.nowMs > endMs - forMs / 3);
+    else injectFault(cluster, workload.splitKeys, 2_000);
+  }
+  cluster.heal();
+  await queue.runUntil(queue.nowMs + 3_000);
+  await atEnd?.();
+  ending.abort();
+  await finishCall(cluster, LIMIT_MS, Promise.all(callers));
+  await settle(world);
+  assert.deepEqual((await finishCall(cluster, LIMIT_MS, workload.check(world.kv))).slice(0, 5), []);
+}
+
+async function runWorld(seed: number): Promise<void> {
+  const first = await start(seed, 1);
+  const { cluster, kv } = first;
+  let { env } = first;
+  const clock = { ...env.clock, wallMs: () => env.clock.wallMs() };
+  const workload = new KeyHistoryWorkload({ prefix: "t/", clock, choose: (bound) => cluster.random.int(bound) });
+  await finishCall(cluster, LIMIT_MS, policyCallsOf(kv).set({ prefix: "t/", name: "t", history: KEY_HISTORY_LIMITS }));
+  for (const key of ["t/c/", "t/f/"]) await splitAt(cluster, key);
+  for (let left = 4; left > 0; left--) ADMIN_FAULTS.transfer(cluster);
+  await cluster.queue.runUntil(cluster.queue.nowMs + SKEW_MS);
+  const second = await start(seed + 1, 2);
+  let onRestored = (): void => undefined;
+  await runLoad(first, workload, 20_000, async () => {
+    onRestored = workload.beginBackup();
+    await restoreInto(second, await backUp(first));
+  });
+  onRestored();
+  ({ env } = second);
+  await runLoad(second, workload, 5_000);
+  const { read = 0, transaction = 0 } = workload.counts;
+  assert.ok(read > 0 && transaction > 0, JSON.stringify(workload.counts));
+}
+
+describe("the history of keys under concurrent writers", function () {
+  this.timeout(CAMPAIGN_TIMEOUT_MS);
+  const run = async (numRuns: number) => {
+    await fc.assert(fc.property(fc.noBias(fc.nat()), runWorld), { numRuns, endOnFailure: true });
+  };
+
+  it("loses no version and tears no transaction @slow", () => run(Number(process.env["HISTORY_SEEDS"] ?? 2)));
+  it("holds for many seeds @long", () => run(20));
+});

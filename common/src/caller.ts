@@ -19,6 +19,8 @@ export interface Caller {
    * certificate.
    */
   readonly isGuest?: boolean;
+  /** Without TLS, it has proved nothing. `name` then only says so, for refusals. */
+  readonly isAnonymous?: boolean;
 }
 
 /** In a method's `callers`: the server's own role. Used for raft between stores, and between PD members. */

@@ -26,7 +26,12 @@ export class ClusterKey {
    * The identity given to an unauthenticated peer. Clients and `rheactl` send no proof, so it must keep the admin role:
    * the key protects only the methods that administrators may not call.
    */
-  readonly stranger: Caller = { clusterId: 0, role: "admin", name: "a caller without the cluster's key" };
+  readonly stranger: Caller = {
+    clusterId: 0,
+    role: "admin",
+    name: "a caller without the cluster's key",
+    isAnonymous: true,
+  };
   readonly #file: string;
   readonly #clock: Clock;
   #key: Buffer;

@@ -1,5 +1,5 @@
 /** The limits that all streams of one native user share, so that more connections get no more of the store. */
-import { crc32, Semaphore, type SlowCallLog } from "@rhea/common";
+import { crc32, Semaphore, type SlowCallLog, type Caller } from "@rhea/common";
 import type { AdmissionController, MemoryBudget, Tenant } from "@rhea/common/admission";
 import type { WriteSender } from "@rhea/proto";
 
@@ -40,6 +40,8 @@ export class User {
   }
 }
 
+const ANONYMOUS = "anonymous";
+
 /** The users of one store, by the name in the certificate. Without TLS all callers are one user. */
 export class Users {
   readonly #users = new Map<string, User>();
@@ -49,13 +51,14 @@ export class Users {
     this.#admission = admission;
   }
 
-  of({ role, name } = { role: "system", name: "anonymous" }): User {
+  of(caller: Pick<Caller, "role" | "name" | "isAnonymous"> = { role: "system", name: ANONYMOUS }): User {
+    const { role, name, isAnonymous = false } = caller;
     // Weights are looked up by a client's bare name, which cannot contain a slash.
     const key = role === "client" ? name : `${role}/${name}`;
     const id = role === "client" ? crc32(Buffer.from(name)) : 0;
     return this.#users.getOrInsertComputed(
       key,
-      () => new User(id, role === "system" ? name : key, this.#admission.tenant("user", key)),
+      () => new User(id, isAnonymous ? ANONYMOUS : role === "system" ? name : key, this.#admission.tenant("user", key)),
     );
   }
 }

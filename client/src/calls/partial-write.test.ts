@@ -16,7 +16,7 @@ describe("the record of a write", () => {
       maybeApplied: false,
       error: new RheaError("DISK_FULL", "full"),
     };
-    assert.throws(() => record.end([failure]), /200000 written; 1 not written/);
+    assert.throws(() => record.end([failure]), /was deleted: .* and 199995 more; 1 not deleted/);
   });
 });
 

@@ -19,6 +19,7 @@ describe("a problem", () => {
       [errorOf("PERMISSION_DENIED"), "403 refused"],
       [errorOf("OPERATION_REFUSED"), "422 refused"],
       [errorOf("DISK_FULL"), "507 refused"],
+      [errorOf("PD_RECORDS_LOST"), "503 refused retryable"],
       [errorOf("SERVER_BUSY"), "429 refused retryable"],
       [errorOf("DEADLINE_EXCEEDED"), "503 refused retryable"],
       [errorOf("DEADLINE_EXCEEDED", true), "504 unknown retryable"],

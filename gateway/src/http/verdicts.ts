@@ -24,8 +24,20 @@ const INVALID = new Set([
   "POLICY_VIOLATION",
 ]);
 
-/** Not retryable within one process's call, but a new request has a new deadline, and may reach another gateway. */
-const OF_ONE_REQUEST = new Set(["REQUEST_TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED", "CLUSTER_MISMATCH", "INTERNAL"]);
+/** These end one call, but a new request has a new deadline. */
+const TIMEOUTS = ["REQUEST_TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED"];
+
+/** Faults of one gateway or server. To a caller they are an outage, and its next request may reach another. */
+const FAULTS = [
+  "INTERNAL",
+  "INVALID_CONFIG",
+  "CLUSTER_MISMATCH",
+  "PD_RECORDS_LOST",
+  "CORRUPTION",
+  "DISK_FAILED",
+  "DISK_LOST",
+  "STALE_IDENTITY",
+];
 
 export function outcomeOf(code: string, maybeApplied: boolean): Outcome {
   if (maybeApplied || code === "IDEMPOTENCY_KEY_EXPIRED") return "unknown";
@@ -33,7 +45,8 @@ export function outcomeOf(code: string, maybeApplied: boolean): Outcome {
   return INVALID.has(code) ? "invalid" : "refused";
 }
 
-/** Whether the cause may pass within a call's deadline, with nobody's help. */
+/** Whether the same request may soon succeed. */
 export function isTemporary(code: string): boolean {
-  return OF_ONE_REQUEST.has(code) || (isErrorCode(code) && ERROR_CODES[code].retryable && code !== "DISK_FULL");
+  if (TIMEOUTS.includes(code) || FAULTS.includes(code)) return true;
+  return isErrorCode(code) && ERROR_CODES[code].retryable && code !== "DISK_FULL";
 }

@@ -33,6 +33,7 @@ const SHORT_OF_SPACE = 2;
 interface Store {
   readonly host: () => RaftHost;
   readonly isClosing: () => boolean;
+  readonly isRestoring: () => boolean;
   /** Called once a peer has been destroyed completely. */
   readonly onGone: (regionId: number) => void;
 }
@@ -207,7 +208,8 @@ export class BackgroundTasks {
       this.transactions.resolver.tick(unfenced);
       this.#indexBuilder.tick(regions);
       this.#sweeper.tick(regions);
-      void this.#trimmer.tick(unfenced);
+      // A restore writes histories before their policies.
+      if (!this.#store.isRestoring()) void this.#trimmer.tick(unfenced);
       this.tombstones.tick();
       onTick();
       this.#scheduleTick(onTick);

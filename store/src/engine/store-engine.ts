@@ -84,6 +84,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#tasks = new BackgroundTasks(parts, this.#table, {
       host: () => this.host,
       isClosing,
+      isRestoring: () => this.restoreGate.isClosedByPd,
       onGone: (regionId) => {
         this.keyspaces.forget(this.internal(regionId));
         this.#tasks.expiryIndexes.drop(regionId);

@@ -185,7 +185,7 @@ describe("retained data", () => {
     for (let second = 0; second < 3; second++) await pass(subject, 1_000, true);
     assert.deepEqual(
       [subject.kept.list().length, requests.splice(0)],
-      [1, ["db", "eb", "hb", "kb", "pb", "sb", "tb", "xb"]],
+      [1, ["db", "eb", "hb", "kb", "pb", "sb", "tb", "vb", "xb"]],
     );
     await pass(subject, 1_000, true);
     assert.deepEqual(subject.kept.list(), []);

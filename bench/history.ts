@@ -1,4 +1,4 @@
-/** `npm run bench -- history`: what history and rules cost, beside etcd and an earlier build, and the bounds. */
+/** `npm run bench -- history`: what history costs, beside etcd and an earlier build, and the bounds. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { runLoad } from "@rhea/cli/load";
@@ -23,7 +23,6 @@ const [rounds, seconds] = [wholeNumber("rounds", flags.rounds), wholeNumber("sec
 const parts = new Set(flags.only.split(","));
 const [KEYS, OUTSTANDING] = [10_000, 256];
 const HISTORY = { history: { versions: 10, maxAgeMs: 30 * 86_400_000 } };
-const RULE = { rules: [{ keys: "*", schema: JSON.stringify({ type: "string", maxLength: 100 }) }] };
 /** Time for the reclaimer to free the space of overwritten rows. */
 const SETTLE_MS = 40_000;
 
@@ -135,9 +134,7 @@ async function measureRates(subject: LocalSubject): Promise<void> {
       {},
       { programs: buildAt(baseline).programs },
     );
-  if (parts.has("rules"))
-    await compare("puts under a rule, to those without", await turnOn(subject, "checked/", RULE), plain);
-  if (!parts.has("rates")) return;
+  if (parts.has("rules")) if (!parts.has("rates")) return;
   const kept = await turnOn(subject, "kept/");
   await withSystems(`etcd:${KEYS}`, { etcd: flags.etcd, seconds, warmup: 1 }, async ([etcd]) => {
     if (etcd === undefined) return;
@@ -164,7 +161,7 @@ async function measureBounds(subject: LocalSubject): Promise<void> {
   }
 }
 
-sayMachine("history and rules");
+sayMachine("history");
 if (["rates", "rules", "baseline"].some((part) => parts.has(part))) await withCluster(measureRates);
 if (parts.has("versions")) await withCluster(measureVersions);
 if (parts.has("bounds")) await withCluster(measureBounds);

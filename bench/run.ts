@@ -27,6 +27,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   watch: () => import("./watch.js"),
   sync: () => import("./sync.js"),
   history: () => import("./history.js"),
+  rules: () => import("./rules.js"),
   etcd: () => import("./etcd.js"),
   "large-keyspace": () => import("./large-keyspace.js"),
   "check-perf": () => import("./check-perf.js"),

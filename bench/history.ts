@@ -16,7 +16,7 @@ const { values: flags } = parseArgs({
     baseline: { type: "string" },
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "3" },
-    only: { type: "string", default: "rates,rules,baseline,versions,bounds" },
+    only: { type: "string", default: "rates,baseline,versions,bounds" },
   },
 });
 const [rounds, seconds] = [wholeNumber("rounds", flags.rounds), wholeNumber("seconds", flags.seconds)];
@@ -134,7 +134,7 @@ async function measureRates(subject: LocalSubject): Promise<void> {
       {},
       { programs: buildAt(baseline).programs },
     );
-  if (parts.has("rules")) if (!parts.has("rates")) return;
+  if (!parts.has("rates")) return;
   const kept = await turnOn(subject, "kept/");
   await withSystems(`etcd:${KEYS}`, { etcd: flags.etcd, seconds, warmup: 1 }, async ([etcd]) => {
     if (etcd === undefined) return;
@@ -162,6 +162,6 @@ async function measureBounds(subject: LocalSubject): Promise<void> {
 }
 
 sayMachine("history");
-if (["rates", "rules", "baseline"].some((part) => parts.has(part))) await withCluster(measureRates);
+if (["rates", "baseline"].some((part) => parts.has(part))) await withCluster(measureRates);
 if (parts.has("versions")) await withCluster(measureVersions);
 if (parts.has("bounds")) await withCluster(measureBounds);

@@ -4201,25 +4201,62 @@ spec:
                   description: DataRule is a JSON Schema for the keys that match a
                     pattern.
                   properties:
+                    format:
+                      description: How values are read. With JSON, other text is a
+                        string where the schema asks for one, and a schema of type
+                        string takes the text as it is. YAML is one document of YAML
+                        1.2. Defaults to JSON.
+                      enum:
+                      - JSON
+                      - YAML
+                      type: string
                     keys:
                       description: Pattern for what follows the prefix, in which `*`
-                        stands for any text.
+                        stands for any text, also for slashes. Other special characters
+                        of globs are refused.
                       maxLength: 256
                       minLength: 1
                       type: string
                     schema:
-                      description: A JSON Schema (2020-12), without `$ref` and `format`.
-                        A value is read as JSON, or as a string if it is not JSON
-                        or the schema's type is string.
+                      description: A JSON Schema of draft 2020-12, or of the draft
+                        from 4 on that its `$schema` names. It can refer only to its
+                        own parts.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
+                    schemaFrom:
+                      description: SchemaSource takes the schema from a file in JSON
+                        or YAML. While that is missing, nothing is changed.
+                      properties:
+                        configMapKeyRef:
+                          description: SchemaKeyRef names an entry of a ConfigMap
+                            in this object's namespace.
+                          properties:
+                            key:
+                              description: Name of the entry, such as values.schema.json.
+                              maxLength: 253
+                              pattern: ^[-._a-zA-Z0-9]+$
+                              type: string
+                            name:
+                              description: Name of the ConfigMap.
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          - key
+                          type: object
+                      required:
+                      - configMapKeyRef
+                      type: object
                   required:
                   - keys
-                  - schema
                   type: object
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: each rule needs exactly one of schema and schemaFrom
+                  rule: self.all(rule, has(rule.schema) != has(rule.schemaFrom))
             required:
             - clusterName
             - prefix
@@ -5550,4 +5587,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 9df5c956d3bda00890c23cca2beff3d19a2ad488633e22b40a9a4f9e655119b8
+# checksum: 3370de520a67c1f5016719249d13e5d95d5f72e2a5c0b3601b43f21ba3f9cabd

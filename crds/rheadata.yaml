@@ -140,20 +140,47 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
                   maxItems: 32
+                  x-kubernetes-validations:
+                    - rule: "self.all(rule, has(rule.schema) != has(rule.schemaFrom))"
+                      message: "each rule needs exactly one of schema and schemaFrom"
                   items:
                     description: DataRule is a JSON Schema for the keys that match a pattern.
                     type: object
-                    required: [keys, schema]
+                    required: [keys]
                     properties:
                       keys:
-                        description: Pattern for what follows the prefix, in which `*` stands for any text.
+                        description: Pattern for what follows the prefix, in which `*` stands for any text, also for slashes. Other special characters of globs are refused.
                         type: string
                         minLength: 1
                         maxLength: 256
                       schema:
-                        description: A JSON Schema (2020-12), without `$ref` and `format`. A value is read as JSON, or as a string if it is not JSON or the schema's type is string.
+                        description: A JSON Schema of draft 2020-12, or of the draft from 4 on that its `$schema` names. It can refer only to its own parts.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
+                      schemaFrom:
+                        description: SchemaSource takes the schema from a file in JSON or YAML. While that is missing, nothing is changed.
+                        type: object
+                        required: [configMapKeyRef]
+                        properties:
+                          configMapKeyRef:
+                            description: SchemaKeyRef names an entry of a ConfigMap in this object's namespace.
+                            type: object
+                            required: [name, key]
+                            properties:
+                              name:
+                                description: Name of the ConfigMap.
+                                type: string
+                                maxLength: 253
+                                pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                              key:
+                                description: Name of the entry, such as values.schema.json.
+                                type: string
+                                maxLength: 253
+                                pattern: "^[-._a-zA-Z0-9]+$"
+                      format:
+                        description: How values are read. With JSON, other text is a string where the schema asks for one, and a schema of type string takes the text as it is. YAML is one document of YAML 1.2. Defaults to JSON.
+                        type: string
+                        enum: [JSON, YAML]
                 driftPolicy:
                   description: What happens when a client changes or deletes a declared key. Correct restores it. Report leaves it until this object or a source changes. Reject refuses the write, and restores a key that changes anyway, such as by a restore; native store only. Defaults to Correct.
                   type: string

@@ -12,7 +12,7 @@ import { pathToFileURL } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { TRANSACTION_PROCEDURE } from "@rhea/linearizability";
-import { FEATURE_LEVEL } from "@rhea/proto";
+import { FEATURE_LEVEL, policyCallsOf } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { setBoundary } from "./harness/boundaries.js";
 import { ready, type Member } from "./harness/members.js";
@@ -65,6 +65,18 @@ async function updateBesideRenewal(kv: RheaClient): Promise<void> {
     if (++runs === 1) await kv.renew("a/session", { ttlMs: 3_600_000 });
   });
   assert((await kv.ttl("a/session"))! > 600_000, "the renewal was undone");
+}
+
+const setRule = (kv: RheaClient, schema: object): Promise<void> =>
+  policyCallsOf(kv).set({ prefix: "ruled/", name: "a", rules: [{ keys: "*", schema: JSON.stringify(schema) }] });
+
+/** A rule that older stores lack is set only after the upgrade, and the key is guarded before and after. */
+async function replaceRule(kv: RheaClient, isUpgraded: boolean): Promise<void> {
+  const breakRule = () => assert.rejects(kv.put("ruled/a", "101"), { code: "POLICY_VIOLATION" });
+  await breakRule();
+  const replaced = setRule(kv, { $ref: "#/$defs/a", $defs: { a: { maximum: 100 } } });
+  await (isUpgraded ? replaced : assert.rejects(replaced, { code: "INVALID_ARGUMENT" }));
+  await breakRule();
 }
 
 describe("an upgrade from the feature level before", function () {
@@ -168,6 +180,12 @@ describe("an upgrade from the feature level before", function () {
       (await Promise.all(STORES.map(levelOf))).every((level) => level === wanted),
     );
 
+  const untilEqual = () =>
+    until("all stores have applied the same", async () => {
+      const [first, ...others] = await Promise.all(STORES.map(appliedBy));
+      return others.every((other) => other === first) ? true : undefined;
+    });
+
   it("loses nothing, does nothing twice, and leaves all replicas equal", async () => {
     for (const name of [...MEMBERS, ...STORES]) await start(name, old);
     await untilHealthy(calls(), 3, 60_000);
@@ -180,6 +198,7 @@ describe("an upgrade from the feature level before", function () {
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
     const watch = await kv.watch({ key: "z/7" });
     await kv.invoke(INVOCATION);
+    await setRule(kv, { maximum: 100 });
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
@@ -187,9 +206,11 @@ describe("an upgrade from the feature level before", function () {
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
       await updateBesideRenewal(kv);
+      await replaceRule(kv, false);
       await start(name, PROGRAMS);
     }
     await untilLevel(FEATURE_LEVEL);
+    await replaceRule(kv, true);
     await mixed.useSnapshots();
     await useOldRow(kv);
     await updateBesideRenewal(kv);
@@ -223,10 +244,7 @@ describe("an upgrade from the feature level before", function () {
     assert.deepEqual([await kv.getLatestSequence("z/used"), await kv.getLatestSequence("z/unused")], [1_005, 1_000]);
     assert.deepEqual(await calls().keyspaces.names(), ["new"]);
     await untilHealthy(calls(), 3, 60_000);
-    await until("all stores have applied the same", async () => {
-      const [first, ...others] = await Promise.all(STORES.map(appliedBy));
-      return others.every((other) => other === first) ? true : undefined;
-    });
+    await untilEqual();
     for (const name of STORES) parts.get(name)?.process.kill("SIGTERM");
     for (const name of STORES) await parts.get(name)?.process.ended;
     const [first, ...others] = await Promise.all(STORES.map(replicatedState));

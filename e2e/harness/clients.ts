@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { hasGo } from "./go.js";
 import { inClone } from "./page.js";
 
-/** A Python with h11, hatchling and pytest, from `.ci/install python-client`. */
+/** A Python with h11, hatchling, pydantic and pytest, from `.ci/install python-client`. */
 export const PYTHON = process.env["CLIENT_PYTHON"] ?? "";
 
 export const hasClientTools = (): boolean => hasGo() && existsSync(PYTHON);

@@ -14,6 +14,8 @@ export const FEATURE_LEVEL = 15;
 
 /** Each version of a key has a row of its own, and each region a history time. */
 export const VERSION_ROWS_LEVEL = 15;
+/** Rules may use all of JSON Schema, and YAML values. Older stores refuse every write under such a rule. */
+export const FULL_RULES_LEVEL = 15;
 
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored

@@ -5,7 +5,7 @@ import { toBytes } from "./to-bytes.js";
 
 /** Each value is inclusive. Apply enforces the last four, so changing one of them needs a feature level. */
 export const POLICY_LIMITS = {
-  /** Encoded. */
+  /** Encoded, without the schemas, which have a limit of their own. */
   bytes: 256 << 10,
   /** No RheaData declares more. */
   protectedKeys: 1_024,
@@ -53,8 +53,8 @@ export function policyProblem(policy: KeyPolicyInit): string | undefined {
   if (history && (ageMs < minAgeMs || ageMs > maxAgeMs))
     return `it keeps versions for ${ageMs} ms; one second to ten years are allowed`;
   if ((policy.protectedKeys?.length ?? 0) > protectedKeys) return `it protects more than ${protectedKeys} keys`;
-  const { length } = toBytes(KeyPolicy, policy);
-  return length > bytes ? `its rules and protected keys take ${length} bytes; ${bytes} are allowed` : undefined;
+  const { length } = toBytes(KeyPolicy, { ...policy, rules: (policy.rules ?? []).map(({ keys = "" }) => ({ keys })) });
+  return length > bytes ? `its patterns and protected keys take ${length} bytes; ${bytes} are allowed` : undefined;
 }
 
 /** The option of a transaction's `commit` that sets `Command.applier`. */

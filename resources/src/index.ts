@@ -3,6 +3,7 @@ export {
   dataDocuments,
   isData,
   sourceRefOf,
+  sourceRefsOf,
   type DataDocument,
   type SourceObject,
   type SourceRef,

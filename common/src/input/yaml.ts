@@ -12,6 +12,10 @@ import { decodeText } from "./text.js";
 const INVISIBLE = /(?![ \t\n])[\p{Z}\p{Cc}\p{Cf}]/u;
 /** Where a space would be syntax, YAML makes such a character part of an unquoted key or value. */
 const MISTAKEN_FOR_SPACE = new RegExp(`(?:^|[-: ])${INVISIBLE.source}|${INVISIBLE.source}(?:$|[ #])`, "u");
+const BOOLEAN_IN_1_1 = /^(?:[yYnN]|yes|Yes|YES|no|No|NO|on|On|ON|off|Off|OFF)$/;
+/** Octal with a leading zero, binary, a signed or upper-case prefix, and underscores. */
+const NUMBER_IN_1_1 =
+  /^(?:[-+]?0(?:[0-7]+|[bB][01_]+|[XO][\da-fA-F_]+)|[-+]0[xo][\da-fA-F_]+|(?=.*_)[-+]?(?:0x[\da-fA-F_]+|\.?\d[\d_.]*(?:[eE][-+]?\d+)?))$/;
 
 /** Something wrong in a document, at the keys and list indexes that lead to it. */
 export interface YamlIssue {
@@ -34,6 +38,11 @@ export interface YamlDocument {
    * such as `1.10` became a number.
    */
   requireLiteral(): void;
+  /**
+   * Throws INVALID_CONFIG for an unquoted word or number that kubectl, which reads YAML 1.1, takes for something else,
+   * such as `on` or `010`. It looks below every `field` of a map named `parent`.
+   */
+  requireUnambiguous(parent: string, field: string): void;
 }
 
 let library: ReturnType<typeof loadYaml> | undefined;
@@ -75,6 +84,7 @@ export function parseYaml(
     .map((document): YamlDocument => ({
       value: valueOf(document, refuse),
       requireLiteral: () => requireLiteral(document, refuse),
+      requireUnambiguous: (parent, field) => requireUnambiguous(document, [parent, field], refuse),
       locate: (issue) => issueAt(text, offsetOf(document, issue), issue.message),
     }))
     .filter(({ value }) => value !== null);
@@ -141,6 +151,35 @@ function requireLiteral(document: Yaml.Document.Parsed, refuse: (offset: number,
       if (!isLiteral) throw refuse(offset, "this key is not text: put it in quotes");
     },
   });
+}
+
+function requireUnambiguous(
+  document: Yaml.Document.Parsed,
+  [parent, field]: readonly [string, string],
+  refuse: (offset: number, message: string) => RheaError,
+): void {
+  const { visit, isAlias, isNode, isPair, isScalar } = yaml();
+  const nameOf = (pair: unknown): unknown => (isPair(pair) && isScalar(pair.key) ? pair.key.value : undefined);
+  const roots = new Set<unknown>();
+  visit(document, {
+    Pair: (_key, pair, ancestors) => {
+      if (nameOf(pair) === field && nameOf(ancestors.at(-2)) === parent) roots.add(pair.value);
+    },
+  });
+  // The loop also visits the targets of aliases that it adds.
+  for (const root of roots)
+    visit(isNode(root) ? root : null, (_key, node) => {
+      if (isAlias(node)) roots.add(node.resolve(document));
+      if (!isScalar(node) || node.type !== "PLAIN" || node.tag !== undefined) return;
+      const { source = "", range } = node;
+      if (BOOLEAN_IN_1_1.test(source))
+        throw refuse(range?.[0] ?? 0, `kubectl reads ${source} as a boolean: put it in quotes, or write true or false`);
+      if (NUMBER_IN_1_1.test(source))
+        throw refuse(
+          range?.[0] ?? 0,
+          `kubectl reads ${source} differently: put it in quotes, or write a plain decimal`,
+        );
+    });
 }
 
 function offsetOf(document: Yaml.Document.Parsed, { path, atKey }: YamlIssue): number {

@@ -1,5 +1,8 @@
 /**
- * A RheaData's rules for values (docs/internals/history.md). Stores enforce them, and appliers check declared and
+ * A RheaData's rules for values (docs/internals/rules.md). Stores enforce them, and appliers check declared and
  * existing keys by the same code.
  */
-export { compileRules, type ValueRules } from "./rules.js";
+export { areBasicRules } from "./basic-rules.js";
+export { keyPatternProblem } from "./key-pattern.js";
+export { MAX_SCHEMA_BYTES, compileRules, type CheckCost, type ValueRules } from "./rules.js";
+export { storedSchema } from "./stored-schema.js";

@@ -1,102 +1,187 @@
 /**
- * Compiles a JSON Schema that an untrusted team wrote, for a store that others share. Ajv trusts schemas like code, so
- * everything whose cost is not bounded by the sizes of schema and value is refused or replaced: references, regular
- * expressions that backtrack, and the pairwise comparison of `uniqueItems`.
+ * Runs a schema that an untrusted team wrote, on a store that others share. The validator limits how many subschemas
+ * it evaluates, but not the work within one, so each subschema is extended to charge that work to the budget.
  */
-import { Ajv2020, type ErrorObject, type Options } from "ajv/dist/2020.js";
-import { RE2JS } from "re2js";
-import { canonicalJson } from "../canonical-json.js";
-import { isRangeError } from "../thrown.js";
+import { isUtf8 } from "node:buffer";
+import type { Schema } from "@cfworker/json-schema";
+import { RheaError } from "../errors.js";
+import { metered, spend } from "./budget.js";
+import { Decimal } from "./decimal.js";
+import { longestWithDuplicates } from "./duplicates.js";
+import { FORMATS, decodeBase64, meterFor } from "./formats.js";
+import { ReadError, countNodes, isContainer, isNumber, mapNumbers } from "./json.js";
+import type { Document, Json, JsonObject } from "./json.js";
+import { compilePattern, type Pattern } from "./patterns.js";
+import { readJson } from "./read-json.js";
+import { OWN_REASON, reasonOf } from "./reasons.js";
+import { schemaGraph, type SchemaGraph, type Subschema } from "./schema-graph.js";
+import { StandIns } from "./stand-ins.js";
 
-/** Steps for one value under one schema. A step takes up to about 50 ns. */
-const MAX_STEPS = 1_000_000;
-/** Measuring or comparing this many characters counts as one step. */
-const STEP_CHARACTERS = 64;
-const PATTERN_LIMITS = { length: 256, states: 10_000 } as const;
-const UNSUPPORTED = ["$ref", "$dynamicRef", "$recursiveRef", "$async", "format"];
-const TOO_COSTLY = "it is too large or too deeply nested to be checked against this schema";
+const STEPS = { evaluation: 4, dynamicScope: 2_500, shortUniqueItems: 100, readError: 500 } as const;
+/** No part of a value that is written in so few characters needs a meter. */
+const SHORT_TEXT = 128;
+const COMPARED = ["minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "enum", "const"];
+const COUNT = /^(?:min|max)(?:Length|Items|Properties|Contains)$/;
+const LISTS = /^(?:required|type|\w+Of|prefixItems|properties|patternProperties|dependen\w+)$/;
 
-const QUIET: Options = { logger: false, strictTypes: false, strictTuples: false };
-let metaValidator: Ajv2020 | undefined;
-
-/** The number of JSON values in one, with itself. */
-export function countNodes(json: unknown): number {
-  if (typeof json !== "object" || json === null) return 1;
-  return Object.values(json).reduce((sum: number, child) => sum + countNodes(child), 1);
-}
-
-/** Ajv reports the failed branches of a combination first, and the keyword that decided last. */
-function describe(errors: readonly ErrorObject[] | null | undefined, subject: string): string {
-  const { instancePath = "", message = "is invalid", params = {} } = errors?.at(-1) ?? {};
-  const { allowedValues, allowedValue, additionalProperty } = params as Record<string, unknown>;
-  const detail = allowedValues ?? allowedValue ?? additionalProperty;
-  return `${instancePath || subject} ${message}${detail === undefined ? "" : `: ${JSON.stringify(detail)}`}`.slice(
-    0,
-    500,
-  );
-}
-
-/** Ajv's engine for patterns. RE2 takes at most one step for each state and character. */
-function linearRegExp(used: { states: number }, spend: (steps: number) => void) {
-  const compile = (source: string) => {
-    if (source.length > PATTERN_LIMITS.length)
-      throw new Error(`a pattern has over ${PATTERN_LIMITS.length} characters`);
-    const pattern = RE2JS.compile(RE2JS.translateRegExp(source));
-    const states = pattern.programSize();
-    if ((used.states += states) > PATTERN_LIMITS.states) throw new Error("its patterns repeat too much");
-    const test = (text: string): boolean => {
-      spend(states * text.length);
-      return pattern.test(text);
-    };
-    // Ajv tells patterns apart by this text.
-    return { test, toString: () => source };
-  };
-  return Object.assign(compile, { code: "re2" });
-}
-
-/**
- * Returns a function that says why a value of so many characters is refused, if it is. Throws for an invalid schema.
- * `used` counts the states of all patterns that share one limit.
- */
-export function compileSchema(
-  schema: object,
-  used: { states: number },
-): (value: unknown, characters: number) => string | undefined {
-  metaValidator ??= new Ajv2020(QUIET);
-  if (metaValidator.validateSchema(schema) !== true) throw new Error(describe(metaValidator.errors, "it"));
-  let stepsLeft = 0;
-  const spend = (steps: number): void => {
-    if ((stepsLeft -= steps) < 0) throw new RangeError(TOO_COSTLY);
-  };
-  const code = { regExp: linearRegExp(used, spend), optimize: false };
-  const ajv = new Ajv2020({ ...QUIET, code, meta: false, validateSchema: false, ownProperties: true });
-  for (const keyword of UNSUPPORTED) {
-    const refuse = (): never => {
-      throw new Error(`${keyword} is not supported`);
-    };
-    ajv.removeKeyword(keyword).addKeyword({ keyword, compile: refuse });
+/** The steps of evaluating a subschema that depend on its own size. */
+function stepsOf(written: Readonly<JsonObject>): number {
+  let steps: number = STEPS.evaluation;
+  for (const [keyword, value] of Object.entries(written)) {
+    if (keyword === "enum" || keyword === "const")
+      for (const member of keyword === "enum" ? (value as Json[]) : [value])
+        steps += isContainer(member)
+          ? 4 * countNodes(member)
+          : 0.2 + (typeof member === "string" ? member.length / 512 : 0);
+    else if (LISTS.test(keyword) && isContainer(value))
+      for (const [name, member] of Object.entries(value))
+        steps += 2 * (Array.isArray(member) ? 1 + member.length : 1) + name.length / 32;
   }
-  ajv.removeKeyword("uniqueItems").addKeyword({
-    keyword: "uniqueItems",
-    type: "array",
-    error: { message: "must not have duplicate items" },
-    errors: false,
-    validate(isRequired: boolean, items: readonly unknown[]) {
-      spend(20 * countNodes(items));
-      return !isRequired || new Set(items.map(canonicalJson)).size === items.length;
-    },
-  });
-  stepsLeft = MAX_STEPS; // Ajv's strict mode matches property names against patterns while it compiles
-  const [validate, schemaNodes] = [ajv.compile(schema), countNodes(schema)];
-  return (value, characters) => {
-    try {
-      stepsLeft = MAX_STEPS;
-      spend(schemaNodes * (countNodes(value) + characters / STEP_CHARACTERS));
-      return validate(value) ? undefined : describe(validate.errors, "it");
-    } catch (error) {
-      // The stack also overflows with a RangeError.
-      if (isRangeError(error)) return TOO_COSTLY;
-      throw error;
+  return steps;
+}
+
+const CHARGE = Symbol("charge");
+/**
+ * The validator reads `not` once in every evaluation, before any other work. All subschemas share this getter, because
+ * one closure for each would turn them into slow dictionaries.
+ */
+const CHARGING = {
+  get(this: { readonly [CHARGE]: { readonly steps: number; readonly not: Json | undefined } }) {
+    spend(this[CHARGE].steps);
+    return this[CHARGE].not;
+  },
+};
+
+/** Calls `get` whenever the validator reads the keyword. */
+function onRead(schema: object, keyword: string, get: () => unknown): JsonObject {
+  return Object.defineProperty(schema, keyword, { get, enumerable: false }) as JsonObject;
+}
+
+/** A schema for values whose numbers are all doubles, or else for all values, by stand-ins. */
+export class BoundedSchema {
+  readonly graph: SchemaGraph;
+  readonly #patterns: Map<string, Pattern>;
+  readonly #standIns: StandIns | undefined;
+  #hasUniqueItems = false;
+  /** In the value that is being checked. */
+  #longestWithDuplicates = 0;
+  /** The subschema whose content keywords the next call of the format `content` checks. */
+  #content: Readonly<JsonObject> = {};
+
+  /** Takes over `root`, and adds to `patterns`. Throws an Error that names the mistake. */
+  constructor(root: Json, options: SchemaOptions) {
+    this.#patterns = options.patterns;
+    this.graph = schemaGraph(root, {
+      regExp: (source) => this.#patterns.get(source) as Pattern,
+      formats: { ...FORMATS, content: (text) => this.#hasValidContent(text, this.#content) },
+      maxErrors: 256,
+      maxEvaluations: options.maxEvaluations,
+    });
+    this.#standIns = options.isExact ? this.#replaceNumbers() : undefined;
+    for (const [schema, subschema] of this.graph.subschemas) {
+      this.#compilePatterns(subschema, options.used);
+      this.#extend(schema as JsonObject, subschema.written);
     }
-  };
+  }
+
+  /** Takes over the value. Returns a function that says why it is invalid, if it is. */
+  check(document: Document): (() => string) | undefined {
+    const { validator } = this.graph;
+    const value = this.#prepare(document);
+    return validator.is(value) ? undefined : () => reasonOf(validator.validate(value).errors, this.graph);
+  }
+
+  #prepare({ value, length }: Document): unknown {
+    const doubles = this.#standIns === undefined ? value : mapNumbers(value, this.#standIns.forNumbers());
+    if (this.#hasUniqueItems) this.#longestWithDuplicates = longestWithDuplicates(doubles);
+    return length <= SHORT_TEXT ? doubles : metered(doubles).value;
+  }
+
+  #replaceNumbers(): StandIns {
+    const schemas = [...this.graph.subschemas.keys()] as JsonObject[];
+    const constants: (number | Decimal)[] = [];
+    for (const schema of schemas)
+      for (const keyword of COMPARED) mapNumbers(schema[keyword] ?? null, (number) => constants.push(number));
+    const standIns = new StandIns(constants, schemas.map(({ multipleOf }) => multipleOf).filter(isNumber));
+    const replace = standIns.forNumbers();
+    for (const schema of schemas)
+      for (const [keyword, value] of Object.entries(schema))
+        if (COMPARED.includes(keyword)) schema[keyword] = mapNumbers(value, replace);
+        else if (keyword === "multipleOf" && isNumber(value)) schema[keyword] = standIns.forDivisor(value);
+        else if (COUNT.test(keyword) && value instanceof Decimal) schema[keyword] = Number(value.toString());
+    return standIns;
+  }
+
+  #compilePatterns({ path, written }: Subschema, used: { states: number }): void {
+    const { pattern, patternProperties } = written;
+    for (const source of [...(typeof pattern === "string" ? [pattern] : []), ...Object.keys(patternProperties ?? {})])
+      try {
+        this.#patterns.getOrInsertComputed(source, () => compilePattern(source, used));
+      } catch (cause) {
+        throw new Error(`a pattern of ${path || "its root"} is refused: ${RheaError.from(cause).message}`, { cause });
+      }
+  }
+
+  #extend(schema: JsonObject, written: Readonly<JsonObject>): void {
+    const { type, nullable, format, allOf = [], uniqueItems, contentEncoding, contentMediaType } = written;
+    const isDynamic = this.graph.hasEmbeddedIds && "$dynamicRef" in written;
+    const steps = stepsOf(written) + (isDynamic ? STEPS.dynamicScope : 0);
+    if (nullable === true && type !== undefined) schema["type"] = [type, "null"].flat();
+    Object.defineProperty(Object.assign(schema, { [CHARGE]: { steps, not: written["not"] } }), "not", CHARGING);
+    const added: Json[] = [];
+    const meter = meterFor(typeof format === "string" ? format : "", "minLength" in written || "maxLength" in written);
+    if (meter !== undefined) added.push({ format: meter });
+    if (uniqueItems === true) added.push(this.#uniqueItems(schema));
+    if (contentEncoding !== undefined || contentMediaType !== undefined) {
+      const reason = {
+        [OWN_REASON]: `must be valid ${[contentMediaType, contentEncoding].filter((each) => typeof each === "string").join(" in ")}`,
+      };
+      added.push(onRead(reason, "format", () => ((this.#content = written), "content")));
+    }
+    if (added.length > 0) schema["allOf"] = [...(allOf as Json[]), ...added];
+  }
+
+  /** Spares the validator its pairwise comparison for every array that is known to have no duplicates. */
+  #uniqueItems(schema: JsonObject): JsonObject {
+    this.#hasUniqueItems = true;
+    schema["uniqueItems"] = false;
+    const isLonger = onRead({}, "minItems", () => (this.#longestWithDuplicates || -1) + 1);
+    const isCompared = onRead(
+      {},
+      "uniqueItems",
+      () => (spend(STEPS.shortUniqueItems), this.#longestWithDuplicates > 0),
+    );
+    return { [OWN_REASON]: "must not have duplicate items", anyOf: [isLonger, isCompared] };
+  }
+
+  /** Checks base64 and JSON. Other encodings and media types are notes. */
+  #hasValidContent(text: string, { contentEncoding, contentMediaType, contentSchema }: Readonly<JsonObject>): boolean {
+    spend(20 + text.length / 4);
+    const isEncoded = contentEncoding === "base64" || contentEncoding === "base64url";
+    const bytes = isEncoded ? decodeBase64(text, contentEncoding) : Buffer.from(text);
+    if (bytes === undefined) return false;
+    const isJson = typeof contentMediaType === "string" && /^application\/(?:[\w.-]+\+)?json\b/.test(contentMediaType);
+    if (!isJson || (contentEncoding !== undefined && !isEncoded)) return true;
+    const outer = this.#longestWithDuplicates;
+    try {
+      const document = readJson(Buffer.from(bytes).toString());
+      if (!isUtf8(bytes) || contentSchema === undefined) return isUtf8(bytes);
+      return this.graph.validator.validateAt(this.#prepare(document), contentSchema as Schema).valid;
+    } catch (error) {
+      if (!(error instanceof ReadError)) throw error;
+      spend(STEPS.readError);
+      return false;
+    } finally {
+      this.#longestWithDuplicates = outer;
+    }
+  }
+}
+
+interface SchemaOptions {
+  /** Whether numbers are replaced by stand-ins. */
+  readonly isExact: boolean;
+  readonly maxEvaluations: number;
+  /** Those of all rules of the policy, by their source, and their size. */
+  readonly patterns: Map<string, Pattern>;
+  readonly used: { states: number };
 }

@@ -61,4 +61,31 @@ describe("a team that undoes its mistakes", () => {
     await kubectl(["delete", "rheadata/flags", "--timeout=50s"]);
     assert.equal(await rheactl(["put", key, "USD"]), "");
   });
+
+  it("guards YAML values with a chart's schema from a ConfigMap, and follows its changes", async () => {
+    const key = `${team.namespace}/flags/web.yaml`;
+    const saveSchema = (maximum: number) => {
+      const replicas = { $ref: "#/definitions/count" };
+      const $schema = "http://json-schema.org/draft-07/schema#";
+      const data = {
+        "values.schema.json": JSON.stringify({
+          $schema,
+          properties: { replicas },
+          definitions: { count: { maximum } },
+        }),
+      };
+      return kubectl(
+        ["apply", "-f", "-"],
+        JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "chart" }, data }),
+      );
+    };
+    await saveSchema(5);
+    const schemaFrom = { configMapKeyRef: { name: "chart", key: "values.schema.json" } };
+    const values = [{ keys: "*.yaml", format: "YAML", schemaFrom }];
+    await apply(manifest("RheaData", "flags", { prefix: `${team.namespace}/flags/`, values }));
+    assert.match(await rheactl(["put", key, "replicas: 9"]), /POLICY_VIOLATION.*\/replicas must be <= 5/);
+    await saveSchema(9);
+    await until("the new schema is in force", async () => (await rheactl(["put", key, "replicas: 9"])) === "", 90_000);
+    await kubectl(["delete", "rheadata/flags", "--timeout=50s"]);
+  });
 });

@@ -18,6 +18,11 @@ describe("RheaData documents", () => {
     ["a key that YAML reads as another number", data("data: { 1.10: a }"), /this key is not text/],
     ["an unknown tag", data("data: { a: !vault path }"), /tags are not supported/],
     ["a binary tag", data("data: { a: !!binary YQ== }"), /tags are not supported/],
+    ...["{ enum: [on] }", "{ properties: { y: {} } }", "{ maximum: 010 }", "{ maximum: 1_000 }"].map(
+      (schema) =>
+        [`the schema ${schema}`, data(`values: [{ keys: a, schema: ${schema} }]`), /kubectl reads.*quotes/] as const,
+    ),
+    ["an alias of such a word", data("data: { a: &a no }\n  values: [{ keys: *a, schema: {} }]"), /kubectl reads no/],
     ["an empty source", data("sources: [{}]"), /exactly one of/],
     ["a document without data or sources", data(""), /to delete all keys, write sources: \[\]/],
     ["a source whose entries are unset", withSecret("data:"), /for no entries, write data: \{\}/],

@@ -54,7 +54,7 @@ export {
   readManifests,
   reservedNameProblem,
   roundedQuantity,
-  sourceRefOf,
+  sourceRefsOf,
   type BackupLocation,
   type BackupSpec,
   type BlockedStatus,

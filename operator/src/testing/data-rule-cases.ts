@@ -6,6 +6,7 @@ const POLICIES = {
   values: { values: [{ keys: "*", schema: { type: "integer", maximum: 1 } }] },
   "driftPolicy: Reject": { driftPolicy: "Reject" },
 };
+const SCHEMA_FROM = { configMapKeyRef: { name: "a", key: "values.schema.json" } };
 
 export const DATA_RULE_CASES = [
   {
@@ -31,5 +32,13 @@ export const DATA_RULE_CASES = [
   ]),
   { name: "data with a history of one version", object: data({ history: { versions: 1 } }), outcome: "schema" },
   { name: "data with a history of no age", object: data({ history: { maxAge: "0s" } }), outcome: "schema" },
-  { name: "data with a rule without a schema", object: data({ values: [{ keys: "*" }] }), outcome: "schema" },
+  ...Object.entries({
+    "no schema": [{}, "exactly one of schema and schemaFrom"],
+    "two schemas": [{ schema: {}, schemaFrom: SCHEMA_FROM }, "exactly one of schema and schemaFrom"],
+    "YAML under a ConfigMap's schema": [{ format: "YAML", schemaFrom: SCHEMA_FROM }, "accepted"],
+  } as const).map(([name, [rule, outcome]]) => ({
+    name: `data with a rule with ${name}`,
+    object: data({ values: [{ keys: "*", ...rule }] }),
+    outcome,
+  })),
 ];

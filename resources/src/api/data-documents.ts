@@ -29,7 +29,7 @@ export interface DataDocument {
   /** The keyspace's name in the cluster; undefined for the native store. */
   readonly keyspace: string | undefined;
   /**
-   * In the order of `spec.sources`; undefined where the files lack one. These are the manifests' own values, not
+   * In the order of {@link sourceRefsOf}; undefined where the files lack one. These are the manifests' own values, not
    * copies: callers compare them by identity to find the unused objects.
    */
   readonly sources: readonly (SourceObject | undefined)[];
@@ -47,6 +47,12 @@ export function sourceRefOf({ configMapRef, secretRef }: DataSource): SourceRef 
     : { kind: "Secret", name: secretRef.name };
 }
 
+/** The objects that a RheaData reads: its sources, and then the ConfigMap of each rule that has `schemaFrom`. */
+export function sourceRefsOf({ sources = [], values = [] }: RheaDataSpec): SourceRef[] {
+  const schemas = values.flatMap(({ schemaFrom }) => schemaFrom?.configMapKeyRef.name ?? []);
+  return [...sources.map(sourceRefOf), ...schemas.map((name): SourceRef => ({ kind: "ConfigMap", name }))];
+}
+
 export function isData(value: unknown): value is RheaData {
   return textAt(value, "kind") === DATA_KIND;
 }
@@ -62,6 +68,7 @@ export function dataDocuments(manifests: readonly Manifest[]): DataDocument[] {
     const { metadata, spec } = manifest.value;
     const { name = "", namespace } = metadata ?? {};
     manifest.requireLiteral();
+    manifest.requireUnambiguous("spec", "values");
     refuseIssues(manifest, ruleIssues(DATA_CEL_RULES, manifest.value, undefined));
     // An API server refuses this only in an edit, but here the earlier document is unknown.
     if ((spec.data ?? spec.sources ?? spec.history ?? spec.values) === undefined)
@@ -71,7 +78,7 @@ export function dataDocuments(manifests: readonly Manifest[]): DataDocument[] {
     const identity = JSON.stringify([spec.clusterName, keyspace, spec.prefix, name]);
     if (seen.has(identity)) refuseDuplicate(manifest);
     seen.add(identity);
-    const sources = (spec.sources ?? []).map((source) => findSource(manifests, sourceRefOf(source), namespace ?? ""));
+    const sources = sourceRefsOf(spec).map((source) => findSource(manifests, source, namespace ?? ""));
     return [{ name, spec, clusterNamespace, keyspace, sources }];
   });
 }

@@ -8,6 +8,7 @@ import { LIMITS, RECORD_PREFIX } from "@rhea/proto";
 import { sourceRefOf, type RheaDataSpec, type SourceObject, type SourceRef } from "../index.js";
 import { policyOf, type Policy } from "./policy.js";
 import { refusal, type Refusal } from "./refusal.js";
+import { rulesOf } from "./rules.js";
 
 /** Leaves room for the prefix that the key of its directory's ownership record adds. */
 const MAX_KEY_BYTES = LIMITS.keyBytes - RECORD_PREFIX.length;
@@ -33,7 +34,7 @@ export interface Declaration extends Required<Pick<RheaDataSpec, "driftPolicy" |
   readonly omitsData: boolean;
 }
 
-/** @param sources the objects that `spec.sources` names, in its order; undefined for a missing one */
+/** @param sources the objects that `sourceRefsOf` names, in its order; undefined for a missing one */
 export function declarationOf(
   spec: RheaDataSpec,
   sources: readonly (SourceObject | undefined)[],
@@ -58,7 +59,9 @@ export function declarationOf(
       return refusal("InvalidKey", `key ${JSON.stringify(key.slice(0, 200))} of ${entry.origin} ${problem}`);
     entries.set(key, entry);
   }
-  const policy = policyOf(spec, [...entries.keys()]);
+  const rules = rulesOf(spec, sources.slice(spec.sources?.length ?? 0));
+  if (!Array.isArray(rules)) return rules;
+  const policy = policyOf(spec, rules, [...entries.keys()]);
   if ("kind" in policy) return policy;
   const omitsData = (spec.data ?? spec.sources) === undefined && (spec.history ?? spec.values) !== undefined;
   return { kind: "apply", entries, generation, driftPolicy, adoptionPolicy, policy, omitsData };

@@ -30,6 +30,7 @@ export function nativeStore(client: RheaClient): DataStore {
 
 function policyStore(client: RheaClient): PolicyStore {
   return {
+    featureLevel: async () => (await client.admin.clusterInfo()).featureLevel,
     has: (policy) => policyCallsOf(client).has(policy),
     set: (policy) => policyCallsOf(client).set(policy),
     scan: (prefix, start) => client.iterator({ prefix, start }),

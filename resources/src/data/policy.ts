@@ -5,7 +5,7 @@
  * records that there may be one before it is set, and names a manager until it is removed (sync.ts).
  */
 import { hash } from "node:crypto";
-import { canonicalJson, parseDuration } from "@rhea/common";
+import { parseDuration } from "@rhea/common";
 import { RECORD_PREFIX, asksForNothing, policyProblem, type KeyPolicyInit } from "@rhea/proto";
 import type { RheaDataSpec } from "../index.js";
 import type { PolicyDigests } from "./records.js";
@@ -28,24 +28,17 @@ export interface Policy extends Pick<KeyPolicyInit, "history"> {
 export const NO_POLICY: Policy = { rules: [], protectedKeys: [] };
 
 /** Does not check the schemas, which takes time: see `RuleChecker`. `keys` are the declared ones, with the prefix. */
-export function policyOf(spec: RheaDataSpec, keys: readonly string[]): Policy | Refusal {
-  const { prefix, history, values = [], driftPolicy } = spec;
+export function policyOf(spec: RheaDataSpec, rules: readonly Rule[], keys: readonly string[]): Policy | Refusal {
+  const { prefix, history, driftPolicy } = spec;
   const { versions = 10, maxAge = "30d" } = history ?? {};
   const policy = {
     ...(history && { history: { versions, maxAgeMs: parseDuration(maxAge).value ?? Number.MAX_SAFE_INTEGER } }),
-    // An API server sorts the fields of a schema and a file does not, yet both must give the same policy.
-    rules: values.map((rule) => ({ keys: rule.keys, schema: canonicalJson(rule.schema) })),
+    rules,
     protectedKeys: driftPolicy === "Reject" ? keys.map((key) => key.slice(prefix.length)) : [],
   };
   if (asksForNothing(policy)) return policy;
   if (prefix.startsWith(RECORD_PREFIX) || RECORD_PREFIX.startsWith(prefix))
     return refusal("InvalidPolicy", `its prefix overlaps ${RECORD_PREFIX}, which is reserved for ownership records`);
-  const repeating = values.find((rule) => prefix.endsWith("/") && rule.keys.startsWith(prefix));
-  if (repeating !== undefined)
-    return refusal(
-      "InvalidPolicy",
-      `rule ${JSON.stringify(repeating.keys)} repeats the prefix: name only what follows it`,
-    );
   // With the longest name, so that the size is within the limit under any name.
   const problem = policyProblem({ ...policy, prefix, name: "n".repeat(253) });
   return problem === undefined ? policy : refusal("InvalidPolicy", problem);

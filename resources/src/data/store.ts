@@ -12,6 +12,8 @@ export interface Transaction {
 
 /** What history, rules and protection need from a store. `has` and `set` are those of `PolicyCalls`. */
 export interface PolicyStore {
+  /** The cluster's active level. */
+  featureLevel(): Promise<number>;
   has(policy: KeyPolicyInit): Promise<boolean>;
   set(policy: KeyPolicyInit): Promise<void>;
   /** The keys under the prefix in order, from `start` on. It is not a snapshot. */

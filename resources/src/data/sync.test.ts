@@ -31,6 +31,7 @@ class FakeStore implements DataStore {
   beforeWrite: (transaction?: Transaction) => unknown = () => undefined;
 
   readonly policies = {
+    featureLevel: async () => 14,
     has: async (policy: KeyPolicyInit) => {
       this.calls.push("has");
       return JSON.stringify(this.policy) === JSON.stringify(asksForNothing(policy) ? undefined : policy);
@@ -165,6 +166,24 @@ describe("a RheaData's policy", () => {
     assert.deepEqual([await sync(desired), store.calls], ["unchanged", []]);
   });
 
+  const fromFile = (text: string | undefined) => {
+    const values = [{ keys: "*", schemaFrom: { configMapKeyRef: { name: "schemas", key: "s.json" } } }];
+    const files = { data: text === undefined ? {} : { "s.json": text } };
+    return declarationOf({ clusterName: "demo", prefix: "app/", ...SECRET, values }, [{}, files]);
+  };
+
+  it("takes a schema of 256 KiB from a ConfigMap, with exact numbers", async () => {
+    const schema = `{"maximum":9223372036854775807,"title":"${"a".repeat((256 << 10) - 42)}"}`;
+    await sync(fromFile(`\ufeff${schema}\r\n`));
+    assert.deepEqual([schema.length, store.policy?.rules], [256 << 10, [{ keys: "*", schema }]]);
+  });
+
+  it("waits for the upgrade if stores refuse newer rules", async () => {
+    store.policies.set = () => Promise.reject(new RheaError("INVALID_ARGUMENT", "format is not supported"));
+    assert.match(await sync(fromFile("format: uri")), /^UpgradeRequired: .*level 15/);
+    assert.match(await sync(fromFile("type: string")), /^InvalidPolicy/);
+  });
+
   const closed = [{ keys: "*", schema: { type: "object", additionalProperties: false } }];
   const refused = [
     [
@@ -177,12 +196,20 @@ describe("a RheaData's policy", () => {
       declare({ values: [{ keys: "app/*", schema: {} }] }),
       /^InvalidPolicy: .*repeats the prefix/,
     ],
+    ["a pattern with braces", declare({ values: [{ keys: "*.{a,b}", schema: {} }] }), /^InvalidPolicy: .*alternatives/],
+    [
+      "a rounded bound",
+      declare({ values: [{ keys: "*", schema: { maximum: 2 ** 63 } }] }),
+      /^InvalidPolicy: .*beyond 2\^53.*schemaFrom/,
+    ],
+    ["a missing schema", fromFile(undefined), /^SourceMissing: entry s.json of ConfigMap schemas is missing/],
+    ["a broken schema file", fromFile('{"type":"object",}'), /^InvalidPolicy: .*s.json.*trailing comma at line 1/],
     ["an age of over ten years", declare({ history: { maxAge: "3651d" } }), /^InvalidPolicy: .*ten years/],
     ["a prefix that covers the records", declare({ prefix: ".", history: {} }), /^InvalidPolicy: .*reserved/],
     [
       "a bad value",
       declare({ values: INTEGERS, data: { a: "x" } }),
-      /^RuleViolated: key "app\/a".*rule "\*": .*integer/,
+      /^RuleViolated: key "app\/a".*rule "\*": it is not valid JSON/,
     ],
     [
       "a bad Secret",

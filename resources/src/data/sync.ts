@@ -6,7 +6,8 @@
  * object writes its keys in the last step and a deleted object in the first, so that history records both.
  */
 import { RheaError, bytesText, type Rng } from "@rhea/common";
-import { asksForNothing, inventoryKey } from "@rhea/proto";
+import { areBasicRules } from "@rhea/common/value-rules";
+import { FULL_RULES_LEVEL, asksForNothing, inventoryKey } from "@rhea/proto";
 import { managerIn } from "./owners.js";
 import { keysInvolved, planData, policyIntent } from "./plan.js";
 import type { Applier, DataPlan, DesiredData, PlanInput } from "./plan.js";
@@ -150,7 +151,11 @@ async function setPolicy({ store, applier }: SyncOptions, policy: Policy): Promi
   } catch (error) {
     const { code, message } = RheaError.from(error);
     if (code !== "INVALID_ARGUMENT") throw error;
-    return refusal("InvalidPolicy", message);
+    // An older store calls newer rules invalid.
+    const isEarly = !areBasicRules(policy.rules) && ((await store.policies?.featureLevel()) ?? 0) < FULL_RULES_LEVEL;
+    if (!isEarly) return refusal("InvalidPolicy", message);
+    const why = `these rules need feature level ${FULL_RULES_LEVEL}, and the former ones stay in force`;
+    return refusal("UpgradeRequired", `${why}: upgrade all stores and PD members`);
   }
   // If the object was deleted while this process was paused, nobody else would remove the policy.
   if ((await managerIn(store, applier)) === "") await store.policies?.set({ ...NO_POLICY, prefix, name });

@@ -356,7 +356,7 @@ function refusalByPolicy(
   { context, policies }: RegionView,
   { command, writer }: PendingCommand,
 ): RheaError | undefined {
-  return writer && context.enforcer.refusal(policies, command, writer);
+  return writer && context.enforcer.refusal(policies, command, writer, context.featureLevel);
 }
 
 /** These renewals only rewrite a small row, and the lease runs out while they are refused. */

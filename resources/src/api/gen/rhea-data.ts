@@ -25,12 +25,30 @@ export interface DataHistory {
   readonly maxAge?: string;
 }
 
+/** SchemaKeyRef names an entry of a ConfigMap in this object's namespace. */
+export interface SchemaKeyRef {
+  /** Name of the ConfigMap. */
+  readonly name: string;
+  /** Name of the entry, such as values.schema.json. */
+  readonly key: string;
+}
+
+/** SchemaSource takes the schema from a file in JSON or YAML. While that is missing, nothing is changed. */
+export interface SchemaSource {
+  /** SchemaKeyRef names an entry of a ConfigMap in this object's namespace. */
+  readonly configMapKeyRef: SchemaKeyRef;
+}
+
 /** DataRule is a JSON Schema for the keys that match a pattern. */
 export interface DataRule {
-  /** Pattern for what follows the prefix, in which `*` stands for any text. */
+  /** Pattern for what follows the prefix, in which `*` stands for any text, also for slashes. Other special characters of globs are refused. */
   readonly keys: string;
-  /** A JSON Schema (2020-12), without `$ref` and `format`. A value is read as JSON, or as a string if it is not JSON or the schema's type is string. */
-  readonly schema: Readonly<Record<string, unknown>>;
+  /** A JSON Schema of draft 2020-12, or of the draft from 4 on that its `$schema` names. It can refer only to its own parts. */
+  readonly schema?: Readonly<Record<string, unknown>>;
+  /** SchemaSource takes the schema from a file in JSON or YAML. While that is missing, nothing is changed. */
+  readonly schemaFrom?: SchemaSource;
+  /** How values are read. With JSON, other text is a string where the schema asks for one, and a schema of type string takes the text as it is. YAML is one document of YAML 1.2. Defaults to JSON. */
+  readonly format?: "JSON" | "YAML";
 }
 
 /** RheaDataSpec lists the keys and says where they are stored. A key that is removed from it is deleted. */
@@ -171,6 +189,11 @@ export const DATA_CEL_RULES: readonly CelRule[] = [
     "path": "spec.sources",
     "rule": "self.all(source, has(source.configMapRef) != has(source.secretRef))",
     "message": "each source needs exactly one of configMapRef and secretRef"
+  },
+  {
+    "path": "spec.values",
+    "rule": "self.all(rule, has(rule.schema) != has(rule.schemaFrom))",
+    "message": "each rule needs exactly one of schema and schemaFrom"
   }
 ];
 
@@ -333,24 +356,68 @@ export const RHEA_DATA_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "array",
           "x-kubernetes-list-type": "atomic",
           "maxItems": 32,
+          "x-kubernetes-validations": [
+            {
+              "rule": "self.all(rule, has(rule.schema) != has(rule.schemaFrom))",
+              "message": "each rule needs exactly one of schema and schemaFrom"
+            }
+          ],
           "items": {
             "description": "DataRule is a JSON Schema for the keys that match a pattern.",
             "type": "object",
             "required": [
-              "keys",
-              "schema"
+              "keys"
             ],
             "properties": {
               "keys": {
-                "description": "Pattern for what follows the prefix, in which `*` stands for any text.",
+                "description": "Pattern for what follows the prefix, in which `*` stands for any text, also for slashes. Other special characters of globs are refused.",
                 "type": "string",
                 "minLength": 1,
                 "maxLength": 256
               },
               "schema": {
-                "description": "A JSON Schema (2020-12), without `$ref` and `format`. A value is read as JSON, or as a string if it is not JSON or the schema's type is string.",
+                "description": "A JSON Schema of draft 2020-12, or of the draft from 4 on that its `$schema` names. It can refer only to its own parts.",
                 "type": "object",
                 "x-kubernetes-preserve-unknown-fields": true
+              },
+              "schemaFrom": {
+                "description": "SchemaSource takes the schema from a file in JSON or YAML. While that is missing, nothing is changed.",
+                "type": "object",
+                "required": [
+                  "configMapKeyRef"
+                ],
+                "properties": {
+                  "configMapKeyRef": {
+                    "description": "SchemaKeyRef names an entry of a ConfigMap in this object's namespace.",
+                    "type": "object",
+                    "required": [
+                      "name",
+                      "key"
+                    ],
+                    "properties": {
+                      "name": {
+                        "description": "Name of the ConfigMap.",
+                        "type": "string",
+                        "maxLength": 253,
+                        "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                      },
+                      "key": {
+                        "description": "Name of the entry, such as values.schema.json.",
+                        "type": "string",
+                        "maxLength": 253,
+                        "pattern": "^[-._a-zA-Z0-9]+$"
+                      }
+                    }
+                  }
+                }
+              },
+              "format": {
+                "description": "How values are read. With JSON, other text is a string where the schema asks for one, and a schema of type string takes the text as it is. YAML is one document of YAML 1.2. Defaults to JSON.",
+                "type": "string",
+                "enum": [
+                  "JSON",
+                  "YAML"
+                ]
               }
             }
           }

@@ -1,26 +1,31 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind, PolicyParts, toBytes } from "@rhea/proto";
+import { Command, CommandKind, KeyPolicy, PolicyParts, toBytes, type CommandInit } from "@rhea/proto";
 import { encodeEnvelope } from "../../format/value-envelope.js";
 import { PolicyEnforcer } from "./enforcer.js";
 import { PolicyIndex } from "./policy-index.js";
+import { RuleCache } from "./rule-cache.js";
 
 const bytes = (text: string) => Buffer.from(text);
+const SENDER = { user: 1, name: "", inventories: [], isRestore: false };
+const policyWith = (schema: string) => ({ prefix: "a", name: "n", rules: [{ keys: "*", schema }] });
 
 /** Each check takes `time.stepMs`. */
-function setUp() {
+function setUp(schema = "true") {
   const time = { nowMs: 0, stepMs: 0, reads: 0 };
   const monotonicMs = () => (time.nowMs += ++time.reads % 2 === 0 ? time.stepMs : 0);
   const [enforcer, policies] = [new PolicyEnforcer({ monotonicMs, wallMs: () => 0 }), new PolicyIndex()];
-  const policy = { prefix: "a", name: "n", rules: [{ keys: "*", schema: "true" }] };
+  const policy = policyWith(schema);
   const parts = toBytes(PolicyParts, { parts: [{ policy, key: bytes("a"), endKey: bytes("b") }] });
   const envelope = encodeEnvelope("pa", parts, 1);
   policies.onWrite("pa", envelope);
   const put = Command.decode(toBytes(Command, { kind: CommandKind.CMD_PUT, key: bytes("a"), value: bytes("1") }));
   const codeFor = (user: number) => {
     time.reads = 0;
-    return enforcer.refusal(policies, put, { user, name: "", inventories: [], isRestore: false })?.code;
+    return enforcer.refusal(policies, put, { ...SENDER, user }, 15)?.code;
   };
-  return { time, policies, envelope, codeFor };
+  const refusalOf = (command: CommandInit, level = 15) =>
+    enforcer.refusal(policies, Command.decode(toBytes(Command, command)), SENDER, level);
+  return { time, policies, envelope, codeFor, refusalOf };
 }
 
 describe("the check of values against rules", () => {
@@ -36,6 +41,32 @@ describe("the check of values against rules", () => {
     const { time, codeFor } = setUp();
     time.stepMs = 3_000;
     assert.deepEqual([1, 1].map(codeFor), [undefined, undefined]);
+  });
+
+  it("finishes the check of a command that takes its user's time", () => {
+    const { time, refusalOf } = setUp();
+    time.stepMs = 150;
+    const entries = ["a1", "a2", "a3", "a4"].map((key) => ({ key: bytes(key), value: bytes("1") }));
+    assert.equal(refusalOf({ kind: CommandKind.CMD_PUT_LIST, entries }), undefined);
+  });
+
+  it("sets no rule below level 15 that an older store lacks, unless the region has it", () => {
+    const { refusalOf } = setUp('{"minContains":1,"contains":{}}');
+    const set = (schema: string, level: number) =>
+      refusalOf({ kind: CommandKind.CMD_SET_POLICY, value: toBytes(KeyPolicy, policyWith(schema)) }, level)?.message;
+    assert.match(set('{"format":"uri"}', 14)!, /need feature level 15/);
+    assert.equal(set('{"format":"uri"}', 15), undefined);
+    assert.equal(set('{"maximum":1}', 14), undefined);
+    assert.equal(set('{"minContains":1,"contains":{}}', 14), undefined);
+  });
+
+  it("compiles the copies of a policy once, and bounds their memory", () => {
+    const copy = (schema: string) => KeyPolicy.decode(toBytes(KeyPolicy, policyWith(schema)));
+    const cache = new RuleCache(new RuleCache().of(copy("{}")).bytes);
+    const first = cache.of(copy("{}"));
+    assert.equal(cache.of(copy("{}")), first);
+    cache.of(copy("true"));
+    assert.notEqual(cache.of(copy("{}")), first);
   });
 
   it("accepts no write while a policy is damaged", () => {

@@ -3,16 +3,22 @@
  * write. Apply checks nothing, so replicas need not agree on what a schema means.
  */
 import { RheaError, TokenBucket, fromLatin1, isInRange, quoteKey, toLatin1, type Clock } from "@rhea/common";
-import { compileRules, type ValueRules } from "@rhea/common/value-rules";
-import { CommandKind, inventoryKey, type Command, type KeyPolicy, type WriteSender } from "@rhea/proto";
+import { areBasicRules, type CheckCost, type ValueRules } from "@rhea/common/value-rules";
+import { CommandKind, FULL_RULES_LEVEL, inventoryKey } from "@rhea/proto";
+import type { Command, KeyPolicy, WriteSender } from "@rhea/proto";
 import { policyIn } from "../commands/policies.js";
 import { writesOf } from "../commands/table.js";
 import type { Write } from "../commands/writes.js";
 import type { Part, ReadonlyPolicies } from "./policy-index.js";
+import { RuleCache } from "./rule-cache.js";
 
 /** A token is a millisecond of checking, so one user takes at most a fifth of the store's time. */
 const TIME_LIMIT = { burst: 200, msPerToken: 5 } as const;
 const BUSY_RETRY_MS = 250;
+/** Bounds what one command may have to compile. */
+const WRITE_RULE_BYTES = 16 << 20;
+/** For checking, and for compiling. */
+const SLOWEST = { stepsPerMs: 10_000, bytesPerMs: 50_000 } as const;
 
 const violation = (key: Uint8Array, why: string): RheaError =>
   new RheaError("POLICY_VIOLATION", `key ${quoteKey(key)} ${why}`);
@@ -26,15 +32,29 @@ function protectedError(key: Uint8Array, { name }: KeyPolicy): RheaError {
   return violation(key, `is declared by RheaData ${name}, which has driftPolicy: Reject: change it there`);
 }
 
-/** The protected keys of a policy in Latin-1, and its rules once a value has needed them. */
-interface Compiled {
-  readonly protectedKeys: ReadonlySet<string>;
-  rules?: ValueRules;
+const ruleText = (pattern: string, { name }: KeyPolicy): string =>
+  `rule ${JSON.stringify(pattern)} of RheaData ${name}`;
+
+interface Scope {
+  readonly policies: ReadonlyPolicies;
+  readonly featureLevel: number;
+}
+
+/** The check of one command. */
+interface Check extends CheckCost {
+  readonly writer: WriteSender;
+  /** Set once it needs a rule. */
+  startMs: number | undefined;
+  /** The lists of rules that it has used, and their memory. */
+  readonly ruleIds: string[];
+  ruleBytes: number;
 }
 
 export class PolicyEnforcer {
   readonly #clock: Clock;
-  readonly #compiled = new WeakMap<KeyPolicy, Compiled>();
+  /** In Latin-1. */
+  readonly #protectedKeys = new WeakMap<KeyPolicy, ReadonlySet<string>>();
+  readonly #rules = new RuleCache();
   readonly #budgets = new Map<number, TokenBucket>();
 
   constructor(clock: Clock) {
@@ -42,27 +62,35 @@ export class PolicyEnforcer {
   }
 
   /** Why the command must not be proposed. A restore may write anything. */
-  refusal(policies: ReadonlyPolicies, command: Command, writer: WriteSender): RheaError | undefined {
+  refusal(
+    policies: ReadonlyPolicies,
+    command: Command,
+    writer: WriteSender,
+    featureLevel: number,
+  ): RheaError | undefined {
+    const setsPolicy = command.kind === CommandKind.CMD_SET_POLICY;
+    if (!setsPolicy && (policies.isEmpty || writer.isRestore)) return undefined;
+    const check: Check = { writer, steps: 0, startMs: undefined, ruleIds: [], ruleBytes: 0 };
     try {
-      if (command.kind === CommandKind.CMD_SET_POLICY)
-        this.#timed(writer.user, () => compileRules(policyIn(command).rules));
-      if (policies.isEmpty || writer.isRestore) return undefined;
+      if (setsPolicy) this.#checkNewPolicy({ policies, featureLevel }, policyIn(command), check);
       for (const write of writesOf(command)) {
-        const refusal = this.#refusalOfWrite(policies, write, writer);
+        const refusal = this.#refusalOfWrite(policies, write, check);
         if (refusal !== undefined) return refusal;
       }
       return undefined;
     } catch (error) {
       return RheaError.from(error);
+    } finally {
+      if (check.startMs !== undefined) this.#charge(check, check.startMs);
     }
   }
 
-  #refusalOfWrite(policies: ReadonlyPolicies, write: Write, writer: WriteSender): RheaError | undefined {
+  #refusalOfWrite(policies: ReadonlyPolicies, write: Write, check: Check): RheaError | undefined {
     const { kind, key } = write;
     if (kind === "deleteRange") return this.#refusalOfRange(policies, toLatin1(key), toLatin1(write.endKey));
     if (kind !== "put" && kind !== "compute" && kind !== "delete") return undefined;
     for (const part of policies.at(toLatin1(key))) {
-      const refusal = this.#refusalByPolicy(part, write, writer);
+      const refusal = this.#refusalByPolicy(part, write, check);
       if (refusal !== undefined) return refusal;
     }
     return undefined;
@@ -70,52 +98,86 @@ export class PolicyEnforcer {
 
   #refusalOfRange(policies: ReadonlyPolicies, start: string, end: string): RheaError | undefined {
     for (const { policy } of policies.overlapping({ start, end }))
-      for (const declared of this.#compile(policy).protectedKeys)
+      for (const declared of this.#protectedKeysOf(policy))
         if (isInRange(declared, start, end)) return protectedError(fromLatin1(declared), policy);
     return undefined;
   }
 
-  #refusalByPolicy({ policy }: Part, write: Write, { user, inventories }: WriteSender): RheaError | undefined {
+  #refusalByPolicy({ policy }: Part, write: Write, check: Check): RheaError | undefined {
     const { key } = write;
-    const compiled = this.#compile(policy);
-    if (compiled.protectedKeys.has(toLatin1(key)) && !inventories.includes(inventoryKey(policy)))
+    const protectedKeys = this.#protectedKeysOf(policy);
+    if (
+      protectedKeys.size > 0 &&
+      protectedKeys.has(toLatin1(key)) &&
+      !check.writer.inventories.includes(inventoryKey(policy))
+    )
       return protectedError(key, policy);
     if (write.kind === "delete" || policy.rules.length === 0) return undefined;
     const name = Buffer.from(key).toString("utf8", Buffer.byteLength(policy.prefix));
-    const ruleText = (pattern: string): string => `rule ${JSON.stringify(pattern)} of RheaData ${policy.name}`;
-    return this.#timed(user, () => {
-      const rules = (compiled.rules ??= compileRules(policy.rules));
-      if (write.kind === "put") {
-        const found = rules.violation(name, write.value);
-        return found && valueError(key, ruleText(found.pattern), found.reason);
-      }
-      const pattern = rules.patternFor(name);
-      if (pattern === undefined) return undefined;
-      return violation(key, `is under ${ruleText(pattern)}, which cannot check a merge or a procedure: put the value`);
-    });
-  }
-
-  #compile(policy: KeyPolicy): Compiled {
-    return this.#compiled.getOrInsertComputed(policy, ({ prefix, protectedKeys }) => ({
-      protectedKeys: new Set(protectedKeys.map((key) => toLatin1(Buffer.from(prefix + key)))),
-    }));
-  }
-
-  /** Charges the work to its user. Throws SERVER_BUSY instead if that has no time left. */
-  #timed<T>(user: number, work: () => T): T {
-    const budget = this.#budgets.getOrInsertComputed(user, () => new TokenBucket(TIME_LIMIT));
-    const startMs = this.#clock.monotonicMs();
-    if (budget.balance(startMs) < 0) {
-      const message =
-        "checking this user's values against its rules takes too long: write fewer or smaller ones at once";
-      throw new RheaError("SERVER_BUSY", message, { details: { retryAfterMs: BUSY_RETRY_MS } });
+    const rules = this.#rulesOf(policy, check);
+    if (write.kind === "put") {
+      const found = rules.violation(name, write.value, check);
+      return found && valueError(key, ruleText(found.pattern, policy), found.reason);
     }
-    try {
-      return work();
-    } finally {
+    const pattern = rules.patternFor(name);
+    if (pattern === undefined) return undefined;
+    const why = "which cannot check a merge or a procedure: put the value";
+    return violation(key, `is under ${ruleText(pattern, policy)}, ${why}`);
+  }
+
+  /** Rules that the region has already may be set again at any level, as when only the protected keys change. */
+  #checkNewPolicy({ policies, featureLevel }: Scope, policy: KeyPolicy, check: Check): void {
+    if (policy.rules.length === 0) return;
+    this.#rulesOf(policy, check);
+    if (featureLevel >= FULL_RULES_LEVEL || areBasicRules(policy.rules)) return;
+    if (policies.parts.some((part) => this.#rules.idOf(part.policy) === this.#rules.idOf(policy))) return;
+    const message = `these rules need feature level ${FULL_RULES_LEVEL}: upgrade all stores and PD members`;
+    // As older stores do. Clients would retry VERSION_UNSUPPORTED until their timeout.
+    throw new RheaError("INVALID_ARGUMENT", message);
+  }
+
+  #protectedKeysOf(policy: KeyPolicy): ReadonlySet<string> {
+    return this.#protectedKeys.getOrInsertComputed(
+      policy,
+      ({ prefix, protectedKeys }) => new Set(protectedKeys.map((key) => toLatin1(Buffer.from(prefix + key)))),
+    );
+  }
+
+  /**
+   * Starts the command's clock, or throws SERVER_BUSY if its user has no time left. A check that has started is never
+   * interrupted by that error, because the retry would meet the same end.
+   */
+  #rulesOf(policy: KeyPolicy, check: Check): ValueRules {
+    if (check.startMs === undefined) {
       const nowMs = this.#clock.monotonicMs();
-      // One check is bounded, so a longer time is a pause of the process, and not the user's doing.
-      budget.take(Math.min(nowMs - startMs, TIME_LIMIT.burst), nowMs);
+      if (this.#budgetOf(check).balance(nowMs) < 0) {
+        const message =
+          "checking this user's values against its rules takes too long: write fewer or smaller ones at once";
+        throw new RheaError("SERVER_BUSY", message, { details: { retryAfterMs: BUSY_RETRY_MS } });
+      }
+      check.startMs = nowMs;
     }
+    const id = this.#rules.idOf(policy);
+    if (check.ruleIds.includes(id)) return this.#rules.of(policy);
+    if (check.ruleBytes > WRITE_RULE_BYTES)
+      throw new RheaError("BATCH_TOO_LARGE", "these keys are under too many large schemas: write fewer at once");
+    const rules = this.#rules.of(policy);
+    check.ruleIds.push(id);
+    check.ruleBytes += rules.bytes;
+    return rules;
+  }
+
+  #budgetOf({ writer }: Check): TokenBucket {
+    return this.#budgets.getOrInsertComputed(writer.user, () => new TokenBucket(TIME_LIMIT));
+  }
+
+  #charge(check: Check, startMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    // A longer time than its work explains is a pause of the process, and not the user's doing.
+    const longestMs = Math.max(
+      TIME_LIMIT.burst,
+      check.steps / SLOWEST.stepsPerMs + check.ruleBytes / SLOWEST.bytesPerMs,
+    );
+    this.#budgetOf(check).take(Math.min(nowMs - startMs, longestMs), nowMs);
   }
 }

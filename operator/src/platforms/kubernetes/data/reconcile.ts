@@ -14,7 +14,7 @@ import {
   type DesiredData,
   type Refusal,
 } from "@rhea/resources/data";
-import { clusterNamespaceOf, sourceRefOf } from "../../../api/index.js";
+import { clusterNamespaceOf, sourceRefsOf } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
 import type { PlatformDeps } from "../deps.js";
@@ -172,11 +172,9 @@ async function readDesired(context: Context, { isGranted }: Target): Promise<Des
   const nulls = droppedNulls(object);
   if (nulls.length > 0)
     return { kind: "refused", reason: "NullField", message: nullMessage(nulls, "no key is changed") };
-  const sources = (spec.sources ?? [])
-    .map(sourceRefOf)
-    .map(({ kind, name }) =>
-      kube.find(kind === "Secret" ? RESOURCES.secrets : RESOURCES.configMaps, { ...key, name }, { signal }),
-    );
+  const sources = sourceRefsOf(spec).map(({ kind, name }) =>
+    kube.find(kind === "Secret" ? RESOURCES.secrets : RESOURCES.configMaps, { ...key, name }, { signal }),
+  );
   return declarationOf(spec, await Promise.all(sources), metadata?.generation);
 }
 

@@ -1,0 +1,77 @@
+/** The formats that are checked: the validator's, and those that generators and the content keywords add. */
+import { Validator } from "@cfworker/json-schema";
+import { spend } from "./budget.js";
+
+type Check = (text: string) => boolean;
+
+const BUILT_IN = [
+  ...["date", "time", "date-time", "duration", "email", "idn-email", "hostname", "idn-hostname", "ipv4", "ipv6"],
+  ...["uri", "uri-reference", "iri", "iri-reference", "uri-template", "uuid", "regex"],
+  ...["json-pointer", "json-pointer-uri-fragment", "relative-json-pointer"],
+];
+
+const IP_ADDRESS = new Validator({ anyOf: [{ format: "ipv4" }, { format: "ipv6" }] });
+
+const uuidOf = (version: string): Check => {
+  const form = new RegExp(`^[\\da-f]{8}-[\\da-f]{4}-${version}[\\da-f]{3}-[\\da-f]{4}-[\\da-f]{12}$`, "i");
+  return (text) => form.test(text);
+};
+
+/** Undefined if the text is not in that encoding. Padding and line breaks are optional. */
+export function decodeBase64(text: string, alphabet: "base64" | "base64url"): Uint8Array | undefined {
+  try {
+    return Uint8Array.fromBase64(text, { alphabet });
+  } catch {
+    spend(200);
+    return undefined;
+  }
+}
+
+const ADDED: Readonly<Record<string, Check>> = {
+  // The validator's own refuses private addresses and host names without a dot, such as a Service's.
+  url: (text) => !/\s/.test(text) && URL.canParse(text),
+  base64: (text) => decodeBase64(text, "base64") !== undefined,
+  base64url: (text) => decodeBase64(text, "base64url") !== undefined,
+  ipvanyaddress: (text) => IP_ADDRESS.is(text),
+  guid: uuidOf("[\\da-f]"),
+  ...Object.fromEntries(["1", "3", "4", "5", "6", "7", "8"].map((version) => [`uuid${version}`, uuidOf(version)])),
+};
+const CHECKED = [...BUILT_IN, ...Object.keys(ADDED)];
+
+/** Steps for each character. */
+const RATES = { length: 1 / 16, format: 1, unicode: 20, regex: 200 } as const;
+const meterOf = (rate: keyof typeof RATES): string => `meter:${rate}`;
+
+/** For the validator. A meter is a format that every string has, and that charges for its length. */
+export const FORMATS: Readonly<Record<string, Check>> = {
+  ...ADDED,
+  ...Object.fromEntries(
+    Object.entries(RATES).map(([name, rate]): [string, Check] => [
+      meterOf(name as keyof typeof RATES),
+      (text) => (spend(text.length * rate), true),
+    ]),
+  ),
+};
+
+/** The meter that pays for a subschema's `format`, `minLength` and `maxLength`, if it needs one. */
+export function meterFor(format: string, hasLength: boolean): string | undefined {
+  if (format === "regex") return meterOf("regex");
+  if (/^(?:idn-|iri|url$|hostname$)/.test(format)) return meterOf("unicode");
+  if (CHECKED.includes(format)) return meterOf("format");
+  return hasLength ? meterOf("length") : undefined;
+}
+
+/** Whether one letter is added, dropped or replaced, or two neighbours are swapped. */
+function differByOne(a: string, b: string): boolean {
+  let same = 0;
+  while (same < a.length && a[same] === b[same]) same++;
+  const [x, y] = [a.slice(same), b.slice(same)];
+  return [y, y.slice(1)].includes(x.slice(1)) || x === y.slice(1) || x === `${y[1]}${y[0]}${y.slice(2)}`;
+}
+
+/** The checked format of which this is a misspelling. Any other format is a note, as `password` and `int32` are. */
+export function intendedFormat(format: string): string | undefined {
+  if (CHECKED.includes(format) || ["urn", "ulid", "cuid"].includes(format)) return undefined;
+  const letters = (name: string): string => name.toLowerCase().replace(/[-_ ]/g, "");
+  return CHECKED.find((name) => differByOne(letters(format), letters(name)));
+}

@@ -338,6 +338,8 @@ export interface KeyspaceInfo {
   cutoverId: number | null;
   hasRoute: boolean | null;
   loadId: string | null;
+  originId: number | null;
+  auth: KeyspaceAuth | null;
 }
 export interface KeyspaceInfoInit {
   readonly name?: string | undefined;
@@ -360,6 +362,8 @@ export interface KeyspaceInfoInit {
   readonly cutoverId?: number | null | undefined;
   readonly hasRoute?: boolean | null | undefined;
   readonly loadId?: string | null | undefined;
+  readonly originId?: number | null | undefined;
+  readonly auth?: KeyspaceAuthInit | null | undefined;
 }
 export declare const KeyspaceInfo: MessageCodec<KeyspaceInfo, KeyspaceInfoInit>;
 export interface ReplayPosition {
@@ -374,10 +378,12 @@ export declare const ReplayPosition: MessageCodec<ReplayPosition, ReplayPosition
 export interface ReplacedKeyspace {
   hasRows: boolean;
   wasAuthEnabled: boolean;
+  keepsAuth: boolean;
 }
 export interface ReplacedKeyspaceInit {
   readonly hasRows?: boolean | undefined;
   readonly wasAuthEnabled?: boolean | undefined;
+  readonly keepsAuth?: boolean | undefined;
 }
 export declare const ReplacedKeyspace: MessageCodec<ReplacedKeyspace, ReplacedKeyspaceInit>;
 export declare const KeyspaceAction: {
@@ -431,6 +437,8 @@ export interface ManageKeyspaceRequest {
   keyCount: number | null;
   loadId: string | null;
   restoreEpoch: number;
+  keepsAuth: boolean;
+  withAuth: boolean;
 }
 export interface ManageKeyspaceRequestInit {
   readonly clusterId?: number | undefined;
@@ -456,6 +464,8 @@ export interface ManageKeyspaceRequestInit {
   readonly keyCount?: number | null | undefined;
   readonly loadId?: string | null | undefined;
   readonly restoreEpoch?: number | undefined;
+  readonly keepsAuth?: boolean | undefined;
+  readonly withAuth?: boolean | undefined;
 }
 export declare const ManageKeyspaceRequest: MessageCodec<ManageKeyspaceRequest, ManageKeyspaceRequestInit>;
 export interface LocateKeyspaceRequest {
@@ -1315,12 +1325,14 @@ export interface Raise {
   sequenceFloor: number;
   sequenceMargin: number;
   keyspaceMargin: number;
+  repeatsBefore: number;
 }
 export interface RaiseInit {
   readonly revision?: number | undefined;
   readonly sequenceFloor?: number | undefined;
   readonly sequenceMargin?: number | undefined;
   readonly keyspaceMargin?: number | undefined;
+  readonly repeatsBefore?: number | undefined;
 }
 export declare const Raise: MessageCodec<Raise, RaiseInit>;
 export declare const FenceMode: { readonly FENCE_OPEN: 0; readonly FENCE_CLOSED: 1; readonly FENCE_MIRROR: 2 };
@@ -1331,6 +1343,7 @@ export interface Fence {
   record: string | null;
   expectedGeneration: number;
   revision: number;
+  sequenceFloor: number;
 }
 export interface FenceInit {
   readonly generation?: number | undefined;
@@ -1338,6 +1351,7 @@ export interface FenceInit {
   readonly record?: string | null | undefined;
   readonly expectedGeneration?: number | undefined;
   readonly revision?: number | undefined;
+  readonly sequenceFloor?: number | undefined;
 }
 export declare const Fence: MessageCodec<Fence, FenceInit>;
 export interface Mirror {

@@ -615,6 +615,8 @@ function readKeyspaceInfo(r) {
   let $cutoverId = null;
   let $hasRoute = null;
   let $loadId = null;
+  let $originId = null;
+  let $auth = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -638,12 +640,14 @@ function readKeyspaceInfo(r) {
       case 256: $cutoverId = r.uint64(); break;
       case 264: $hasRoute = r.bool(); break;
       case 274: $loadId = r.stringVerify(); break;
+      case 280: $originId = r.uint64(); break;
+      case 290: { const end = r.enter(); $auth = readKeyspaceAuth(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, hasRoute: $hasRoute, loadId: $loadId };
+  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, hasRoute: $hasRoute, loadId: $loadId, originId: $originId, auth: $auth };
 }
-function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, hasRoute: $hasRoute, loadId: $loadId }, w = new Writer()) {
+function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, hasRoute: $hasRoute, loadId: $loadId, originId: $originId, auth: $auth }, w = new Writer()) {
   if ($name != null && $name !== "") w.uint32(10).string($name);
   if ($state != null && $state !== 0) w.uint32(16).int32($state);
   if ($id != null && $id !== 0) w.uint32(24).uint64($id);
@@ -664,6 +668,8 @@ function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $reg
   if ($cutoverId != null) w.uint32(256).uint64($cutoverId);
   if ($hasRoute != null) w.uint32(264).bool($hasRoute);
   if ($loadId != null) w.uint32(274).string($loadId);
+  if ($originId != null) w.uint32(280).uint64($originId);
+  if ($auth != null) writeKeyspaceAuth($auth, w.uint32(290).fork()).ldelim();
   return w;
 }
 export const KeyspaceInfo = { encode: writeKeyspaceInfo, decode: (bytes) => readKeyspaceInfo(readerOf(bytes)) };
@@ -691,19 +697,22 @@ export const ReplayPosition = { encode: writeReplayPosition, decode: (bytes) => 
 function readReplacedKeyspace(r) {
   let $hasRows = false;
   let $wasAuthEnabled = false;
+  let $keepsAuth = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $hasRows = r.bool(); break;
       case 16: $wasAuthEnabled = r.bool(); break;
+      case 24: $keepsAuth = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { hasRows: $hasRows, wasAuthEnabled: $wasAuthEnabled };
+  return { hasRows: $hasRows, wasAuthEnabled: $wasAuthEnabled, keepsAuth: $keepsAuth };
 }
-function writeReplacedKeyspace({ hasRows: $hasRows, wasAuthEnabled: $wasAuthEnabled }, w = new Writer()) {
+function writeReplacedKeyspace({ hasRows: $hasRows, wasAuthEnabled: $wasAuthEnabled, keepsAuth: $keepsAuth }, w = new Writer()) {
   if ($hasRows != null && $hasRows !== false) w.uint32(8).bool($hasRows);
   if ($wasAuthEnabled != null && $wasAuthEnabled !== false) w.uint32(16).bool($wasAuthEnabled);
+  if ($keepsAuth != null && $keepsAuth !== false) w.uint32(24).bool($keepsAuth);
   return w;
 }
 export const ReplacedKeyspace = { encode: writeReplacedKeyspace, decode: (bytes) => readReplacedKeyspace(readerOf(bytes)) };
@@ -760,6 +769,8 @@ function readManageKeyspaceRequest(r) {
   let $keyCount = null;
   let $loadId = null;
   let $restoreEpoch = 0;
+  let $keepsAuth = false;
+  let $withAuth = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -786,12 +797,14 @@ function readManageKeyspaceRequest(r) {
       case 272: $keyCount = r.uint64(); break;
       case 282: $loadId = r.stringVerify(); break;
       case 288: $restoreEpoch = r.uint64(); break;
+      case 296: $keepsAuth = r.bool(); break;
+      case 304: $withAuth = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId, restoreEpoch: $restoreEpoch };
+  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId, restoreEpoch: $restoreEpoch, keepsAuth: $keepsAuth, withAuth: $withAuth };
 }
-function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId, restoreEpoch: $restoreEpoch }, w = new Writer()) {
+function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount, loadId: $loadId, restoreEpoch: $restoreEpoch, keepsAuth: $keepsAuth, withAuth: $withAuth }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($name != null && $name !== "") w.uint32(18).string($name);
   if ($action != null && $action !== 0) w.uint32(24).int32($action);
@@ -815,6 +828,8 @@ function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action
   if ($keyCount != null) w.uint32(272).uint64($keyCount);
   if ($loadId != null) w.uint32(282).string($loadId);
   if ($restoreEpoch != null && $restoreEpoch !== 0) w.uint32(288).uint64($restoreEpoch);
+  if ($keepsAuth != null && $keepsAuth !== false) w.uint32(296).bool($keepsAuth);
+  if ($withAuth != null && $withAuth !== false) w.uint32(304).bool($withAuth);
   return w;
 }
 export const ManageKeyspaceRequest = { encode: writeManageKeyspaceRequest, decode: (bytes) => readManageKeyspaceRequest(readerOf(bytes)) };
@@ -2335,6 +2350,7 @@ function readRaise(r) {
   let $sequenceFloor = 0;
   let $sequenceMargin = 0;
   let $keyspaceMargin = 0;
+  let $repeatsBefore = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2342,16 +2358,18 @@ function readRaise(r) {
       case 16: $sequenceFloor = r.uint64(); break;
       case 24: $sequenceMargin = r.uint64(); break;
       case 32: $keyspaceMargin = r.uint64(); break;
+      case 40: $repeatsBefore = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { revision: $revision, sequenceFloor: $sequenceFloor, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin };
+  return { revision: $revision, sequenceFloor: $sequenceFloor, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin, repeatsBefore: $repeatsBefore };
 }
-function writeRaise({ revision: $revision, sequenceFloor: $sequenceFloor, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin }, w = new Writer()) {
+function writeRaise({ revision: $revision, sequenceFloor: $sequenceFloor, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin, repeatsBefore: $repeatsBefore }, w = new Writer()) {
   if ($revision != null && $revision !== 0) w.uint32(8).uint64($revision);
   if ($sequenceFloor != null && $sequenceFloor !== 0) w.uint32(16).uint64($sequenceFloor);
   if ($sequenceMargin != null && $sequenceMargin !== 0) w.uint32(24).uint64($sequenceMargin);
   if ($keyspaceMargin != null && $keyspaceMargin !== 0) w.uint32(32).uint64($keyspaceMargin);
+  if ($repeatsBefore != null && $repeatsBefore !== 0) w.uint32(40).uint64($repeatsBefore);
   return w;
 }
 export const Raise = { encode: writeRaise, decode: (bytes) => readRaise(readerOf(bytes)) };
@@ -2364,6 +2382,7 @@ function readFence(r) {
   let $record = null;
   let $expectedGeneration = 0;
   let $revision = 0;
+  let $sequenceFloor = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2372,17 +2391,19 @@ function readFence(r) {
       case 26: $record = r.stringVerify(); break;
       case 32: $expectedGeneration = r.uint64(); break;
       case 40: $revision = r.uint64(); break;
+      case 48: $sequenceFloor = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { generation: $generation, mode: $mode, record: $record, expectedGeneration: $expectedGeneration, revision: $revision };
+  return { generation: $generation, mode: $mode, record: $record, expectedGeneration: $expectedGeneration, revision: $revision, sequenceFloor: $sequenceFloor };
 }
-function writeFence({ generation: $generation, mode: $mode, record: $record, expectedGeneration: $expectedGeneration, revision: $revision }, w = new Writer()) {
+function writeFence({ generation: $generation, mode: $mode, record: $record, expectedGeneration: $expectedGeneration, revision: $revision, sequenceFloor: $sequenceFloor }, w = new Writer()) {
   if ($generation != null && $generation !== 0) w.uint32(8).uint64($generation);
   if ($mode != null && $mode !== 0) w.uint32(16).int32($mode);
   if ($record != null) w.uint32(26).string($record);
   if ($expectedGeneration != null && $expectedGeneration !== 0) w.uint32(32).uint64($expectedGeneration);
   if ($revision != null && $revision !== 0) w.uint32(40).uint64($revision);
+  if ($sequenceFloor != null && $sequenceFloor !== 0) w.uint32(48).uint64($sequenceFloor);
   return w;
 }
 export const Fence = { encode: writeFence, decode: (bytes) => readFence(readerOf(bytes)) };

@@ -16,6 +16,10 @@ export const FEATURE_LEVEL = 15;
 export const VERSION_ROWS_LEVEL = 15;
 /** Rules may use all of JSON Schema, and YAML values. Older stores refuse every write under such a rule. */
 export const FULL_RULES_LEVEL = 15;
+/** A keyspace that replaces another can keep its users and roles. */
+export const KEPT_AUTH_LEVEL = 15;
+/** A raise makes a region refuse the repeats of writes that another cluster may have applied. */
+export const FOREIGN_REPEATS_LEVEL = 15;
 
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored

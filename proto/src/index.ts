@@ -40,6 +40,7 @@ export {
   userProblem,
   usersProblem,
 } from "./users.js";
+export { commonGrants, isGrantCovered } from "./common-grants.js";
 export { TENANT_METRICS, USER_METRICS, type TenantMetric } from "./tenant-metrics.js";
 export {
   ALL_KEYSPACES,
@@ -68,7 +69,7 @@ export {
 } from "./limits.js";
 export { PACKED_ROWS, RowPacker, rowEnd, rowKey, unpackRows } from "./packed-rows.js";
 export { callsIn, getsOf, idInPack, isPackOfGets, isPackOfPuts, putsOf, seqInPack } from "./packs.js";
-export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
+export { MAX_KEY_AHEAD_MS, MAX_RAISED_REVISION, clockRevision, defaultMargins, repeatsBefore } from "./margins.js";
 export { decodeLoggedCommand } from "./legacy/logged-command.js";
 export {
   APPLIER,

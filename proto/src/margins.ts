@@ -16,3 +16,25 @@ export function defaultMargins(
   const seconds = Math.ceil(Math.max(0, elapsedMs) / 1_000) + EXTRA_SECONDS[purpose];
   return { revision: PER_SECOND.revision * seconds, sequence: PER_SECOND.sequence * seconds };
 }
+
+/** The start of 2026, before the first release. */
+const CLOCK_REVISION_EPOCH_MS = 1_767_225_600_000;
+
+/**
+ * A revision for data whose age or last revision is unknown. It grows with the clock at the assumed highest rate, so it
+ * passes what an earlier load of the same data has issued.
+ */
+export function clockRevision(nowMs: number): number {
+  return defaultMargins(nowMs - CLOCK_REVISION_EPOCH_MS).revision;
+}
+
+/** How far ahead of its own clock a gateway lets an idempotency key be dated. */
+export const MAX_KEY_AHEAD_MS = 60_000;
+
+/**
+ * The `repeatsBefore` of a closed cluster that takes over data of the time `pointMs`. Writes in that data may be dated
+ * later, by a clock that is ahead. If the two clusters' clocks agree, new writes are not refused.
+ */
+export function repeatsBefore(pointMs: number, nowMs: number): number {
+  return Math.floor(Math.min(Math.max(pointMs, nowMs), Math.min(pointMs, nowMs) + MAX_KEY_AHEAD_MS));
+}

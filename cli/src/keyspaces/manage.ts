@@ -20,7 +20,7 @@ const DESCRIBE_CONCURRENCY = 32;
 
 /** The JSON output for a keyspace. */
 export function recordOf(info: KeyspaceInfo) {
-  const { settings, state, hasRoute: _hasRoute, loadId: _loadId, ...rest } = info;
+  const { settings, state, hasRoute: _hasRoute, loadId: _loadId, originId: _originId, auth: _auth, ...rest } = info;
   const { clientCas, ...numbers } = settings ?? { clientCas: null };
   const pems = (clientCas?.certificates ?? []).map((der) => new X509Certificate(der).toString());
   return { ...rest, state: STATES[state], settings: { ...numbers, ...clientSettingsOf(settings), clientCas: pems } };

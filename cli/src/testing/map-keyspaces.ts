@@ -31,6 +31,7 @@ export function mapKeyspaces(): { readonly held: Map<string, Held>; readonly key
       return info;
     },
     describe: async (name) => held.get(name)?.info,
+    describeWithAuth: unsupported,
     names: async () => [...held.keys()].sort(),
     configure: async (keyspace, settings) => change(find(keyspace), { settings }),
     delete: async (keyspace) => void held.delete(find(keyspace).info.name),

@@ -42,6 +42,8 @@ export interface NewKeyspace {
    * `describe` no longer reports `replaced.hasRows`. Needs `forLoading`.
    */
   readonly replacesId?: number | undefined;
+  /** With `replacesId`: the users, roles and tokens stay, and `loadAuth` changes nothing. */
+  readonly keepsAuth?: boolean | undefined;
   /** The id of the keyspace that this one restores, for later restores. Needs `forLoading`. */
   readonly originId?: number | undefined;
   /** Identifies the running etcd that it follows until a cutover. Needs `forLoading`. */
@@ -65,6 +67,8 @@ export interface KeyspaceAdmin {
   create(name: string, keyspace?: NewKeyspace, options?: CallOptions): Promise<KeyspaceInfo>;
   /** Undefined only when it is certain that there is none. */
   describe(name: string, options?: CallOptions): Promise<KeyspaceInfo | undefined>;
+  /** Like `describe`, with `auth`, which has the hashes of passwords, and `originId`. */
+  describeWithAuth(name: string, options?: CallOptions): Promise<KeyspaceInfo | undefined>;
   /** The names that PD has a region for, in order. One that was just deleted may be among them. */
   names(options?: CallOptions): Promise<string[]>;
   /** Rejects with NOT_FOUND. */
@@ -162,16 +166,18 @@ export function keyspaceCalls(pd: PdClient, withTimeout: WithTimeout, dependenci
   const hints: StoreHints = { addresses: new Map(), next: undefined, leaders: new Map(), avoidedUntilMs: new Map() };
   const manage = (request: ManageKeyspaceRequestInit, options: CallOptions | undefined) =>
     callAnyStore(pd, { ...dependencies, hints }, request, withTimeout(options));
+  const describe = async (request: ManageKeyspaceRequestInit, options: CallOptions | undefined) => {
+    const info = await manage(request, options);
+    return info.state === KeyspaceState.KEYSPACE_ABSENT ? undefined : info;
+  };
   return {
     create: (name, keyspace, options) =>
       manage(
         { ...keyspace, name, action: KeyspaceAction.KEYSPACE_CREATE, id: randomClusterId(dependencies.rng) },
         options,
       ),
-    async describe(name, options) {
-      const info = await manage({ name }, options);
-      return info.state === KeyspaceState.KEYSPACE_ABSENT ? undefined : info;
-    },
+    describe: (name, options) => describe({ name }, options),
+    describeWithAuth: (name, options) => describe({ name, withAuth: true }, options),
     names: (options) => listNames(pd, withTimeout(options)),
     configure: ({ name, id }, { owner, ...settings }, options) =>
       manage({ name, id, action: KeyspaceAction.KEYSPACE_CONFIGURE, settings, owner }, options),

@@ -248,6 +248,7 @@ const keyspace = shape({ name: string, id: unsigned }, [], ["name", "id"]);
 export const KEYSPACE_CALLS = {
   create: asyncCall({ name: string, keyspace: optional(NEW_KEYSPACE), options: REQUEST }),
   describe: asyncCall({ name: string, options: CALL }),
+  describeWithAuth: asyncCall({ name: string, options: CALL }),
   names: asyncCall({ options: shape(CALL_FIELDS, [{ names: "prefix limit", advice: "filter the result" }]) }),
   configure: asyncCall({ keyspace, change: KEYSPACE_CHANGE, options: REQUEST }),
   delete: asyncCall({ keyspace, options: REQUEST }),

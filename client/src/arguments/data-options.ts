@@ -269,6 +269,7 @@ export const RAISE = shape(
     sequenceFloor: unsigned,
     sequenceMargin: unsigned,
     keyspaceMargin: unsigned,
+    repeatsBefore: unsigned,
     ...CALL_FIELDS,
   },
   [DRY_RUN, OTHER_RANGE],

@@ -20,6 +20,11 @@ export interface RaiseOptions extends KeyRange, CallOptions {
   readonly sequenceMargin?: number | undefined;
   /** Added to the etcd revision of keyspaces whose regions were below `revision`. Their history is compacted. */
   readonly keyspaceMargin?: number | undefined;
+  /**
+   * A Unix time in ms. A write that was first sent before it, and that the region has not applied, fails with an
+   * unknown outcome, because the cluster that the data came from may have applied it.
+   */
+  readonly repeatsBefore?: number | undefined;
 }
 
 /**

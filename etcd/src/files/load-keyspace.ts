@@ -12,6 +12,7 @@ import {
 } from "@rhea/proto";
 import { LeaseGrantRequest, LeaseRequest, StoredRole, StoredUser, type KeyValue } from "@rhea/proto/etcd";
 import type { ImageAuth, ImageLease } from "../image.js";
+import { MIN_REVISION_STEP } from "../state/former-revision.js";
 import { BatchSender, MAX_ROWS_IN_FLIGHT, encodeKey } from "./batch-sender.js";
 import { Replayer, replayHistory, type History, type ReplayBatch } from "./replayer.js";
 
@@ -53,6 +54,12 @@ export interface LoadOptions {
   readonly owner?: string | undefined;
   /** The keyspace begins this far above the source's revision; at least 1. */
   readonly bumpRevision: number;
+  /** It begins at least here. */
+  readonly minRevision?: number | undefined;
+  /**
+   * A loading keyspace that has taken another's place. It is filled instead of a new one, and stays after a failure.
+   */
+  readonly replacing?: KeyspaceInfo | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Gets the number of keys loaded so far. With history, it counts their versions. */
   readonly onProgress?: ((loaded: { readonly keys: number }) => void) | undefined;
@@ -82,8 +89,8 @@ export async function loadKeyspace(
   source: LoadSource,
   options: LoadOptions,
 ): Promise<LoadResult> {
-  const { settings, owner, bumpRevision, signal } = options;
-  const created = await keyspaces.create(name, { settings, owner, forLoading: true });
+  const { settings, owner, bumpRevision, minRevision = 0, replacing, signal } = options;
+  const created = replacing ?? (await keyspaces.create(name, { settings, owner, forLoading: true }));
   let isOpening = false;
   try {
     const counts = await fillKeyspace(keyspaces, created, source, options);
@@ -91,7 +98,8 @@ export async function loadKeyspace(
     const isHistoryWhole = await replayLateChanges(keyspaces, created, source, sourceRevision);
     const pruned = await dropLeases(keyspaces, created, (await source.endedLeases?.()) ?? []);
     const { keys, leases } = pruned ?? counts;
-    const revision = Math.max(sourceRevision, pruned?.revision ?? 0) + bumpRevision;
+    const replaced = replacing === undefined ? 0 : replacing.revision + MIN_REVISION_STEP;
+    const revision = Math.max(Math.max(sourceRevision, pruned?.revision ?? 0) + bumpRevision, minRevision, replaced);
     if (revision > MAX_REVISION)
       throw new RheaError("INVALID_ARGUMENT", `it would begin at revision ${revision}, over ${MAX_REVISION}`);
     if (!isHistoryWhole) await keyspaces.replay(created, { revision, compactedRevision: revision });
@@ -101,6 +109,9 @@ export async function loadKeyspace(
     return { info, sourceRevision, ...counts, keys, leases, leftOut: source.keyCount - keys };
   } catch (cause) {
     const { code, message } = RheaError.from(cause);
+    // Deleting it would lose the users that it has kept.
+    if (replacing !== undefined)
+      throw new RheaError(code, `${message}; unless ${name} serves by now, run the command again`, { cause });
     // An open call whose response was lost may have succeeded, and clients may have written since.
     const left = isOpening
       ? `all is loaded, and rheactl keyspace list shows whether ${name} serves; if not, delete it and start again`

@@ -25,6 +25,7 @@ import { requireAccess, requireAdmitted } from "../state/authorizer.js";
 import { hashUpTo } from "../state/compaction.js";
 import { heapBytesOfKey } from "../state/keyspace-state.js";
 import { checkManagement, describe } from "../state/manage.js";
+import { describeAuth } from "../state/manage-auth.js";
 import { requireRevision } from "../state/range.js";
 import { compare } from "../state/replay.js";
 import { ROW, versionOfRow } from "../state/rows.js";
@@ -313,5 +314,6 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
   const { regionId, leaderStoreId } = group;
   const stored = state.record.settings;
   const settings = stored && { ...stored, weight: weightOf(stored) };
-  return new Reply().raw(toBytes(KeyspaceInfo, { ...describe(state), settings, name, regionId, leaderStoreId }));
+  const described = { ...describe(state), ...(request.withAuth && describeAuth(state)) };
+  return new Reply().raw(toBytes(KeyspaceInfo, { ...described, settings, name, regionId, leaderStoreId }));
 }

@@ -91,9 +91,11 @@ function* sweepLeasesAndAuth(state: KeyspaceState): Work<void> {
   }
   for (const id of least) state.deleteLease(id);
   if (state.leases.size > 0) return;
-  for (const name of [...state.authStore.users.keys()]) state.authStore.saveUser(name, undefined);
-  for (const name of [...state.authStore.roles.keys()]) state.authStore.saveRole(name, undefined);
   const { state: phase, replaced } = state.record;
+  if (phase === Phase.KEYSPACE_DELETING || replaced?.keepsAuth !== true) {
+    for (const name of [...state.authStore.users.keys()]) state.authStore.saveUser(name, undefined);
+    for (const name of [...state.authStore.roles.keys()]) state.authStore.saveRole(name, undefined);
+  }
   if (phase === Phase.KEYSPACE_DELETING || replaced === null) state.erase();
   else state.update({ replaced: { ...replaced, hasRows: false } });
 }

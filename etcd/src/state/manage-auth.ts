@@ -1,5 +1,5 @@
 /** What the cluster's administrator does to a keyspace's users and roles. */
-import type { KeyspaceAuth, ManageKeyspaceRequest } from "@rhea/proto";
+import { toBytes, type KeyspaceAuth, type KeyspaceInfoInit, type ManageKeyspaceRequest } from "@rhea/proto";
 import { PermissionType, StoredRole, StoredUser, type Permission } from "@rhea/proto/etcd";
 import { bcryptHashProblem, isScryptHash } from "../password-hash.js";
 import { CODE, EtcdError, decode } from "../status.js";
@@ -15,11 +15,12 @@ const isEffective = ({ permType, key }: Permission): boolean => TYPES.includes(p
 
 /**
  * Loads all users and roles or none. A repeated request changes nothing. `tokenSecret` is new, so the source's tokens
- * are invalid.
+ * are invalid. A keyspace that has kept the users of the one that it replaces loads none.
  */
 export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, tokenSecret: Uint8Array): Work<void> {
   const { auth } = request;
   requireLoading(state, request);
+  if (state.record.replaced?.keepsAuth === true) return;
   if (auth === null || !Number.isSafeInteger(auth.revision)) throw invalid(request, "its auth state is malformed");
   // A trial run on a throwaway store finds every error before anything is written.
   try {
@@ -75,4 +76,17 @@ export function setPassword(state: KeyspaceState, request: ManageKeyspaceRequest
   requireBcrypt(request, user, password);
   state.authStore.saveUser(user, { ...stored, password, bcryptHash: null });
   state.update({ authRevision: state.record.authRevision + 1 });
+}
+
+/** The fields of a KeyspaceInfo that `withAuth` asks for. */
+export function describeAuth({ authStore, record }: KeyspaceState): KeyspaceInfoInit {
+  const { users, roles, ...auth } = authStore.toImage(record);
+  return {
+    originId: record.originId,
+    auth: {
+      ...auth,
+      users: users.map((user) => toBytes(StoredUser, user)),
+      roles: roles.map((role) => toBytes(StoredRole, role)),
+    },
+  };
 }

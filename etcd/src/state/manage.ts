@@ -7,6 +7,7 @@
  */
 import { toLatin1 } from "@rhea/common";
 import {
+  KEPT_AUTH_LEVEL,
   KEYSPACE_LOAD_LIMITS,
   KEYSPACE_SETTINGS,
   KeyspaceAction,
@@ -154,7 +155,15 @@ function create(state: KeyspaceState, request: ManageKeyspaceRequest, featureLev
     // The name is never absent, so nothing can create an empty keyspace in between. The compacted revision keeps the
     // old revision once its rows are gone. During a deletion, replicas that have restarted no longer agree on it.
     const wasAuthEnabled = record.replaced?.wasAuthEnabled ?? record.isAuthEnabled;
-    state.reset({ ...created, compactedRevision: state.revision, replaced: { hasRows: true, wasAuthEnabled } });
+    // A rollback that is run again must not lose the users that its first run has kept.
+    const keepsAuth = featureLevel >= KEPT_AUTH_LEVEL && (request.keepsAuth || record.replaced?.keepsAuth === true);
+    const { isAuthEnabled, authRevision, tokenSecret } = record;
+    state.reset({
+      ...created,
+      ...(keepsAuth && { isAuthEnabled, authRevision, tokenSecret }),
+      compactedRevision: state.revision,
+      replaced: { hasRows: true, wasAuthEnabled, keepsAuth },
+    });
   } else if (record.id !== id || record.state === Phase.KEYSPACE_DELETING) {
     const how = record.state === Phase.KEYSPACE_DELETING ? "is still being deleted: retry soon" : "exists already";
     throw new EtcdError(CODE.alreadyExists, `keyspace ${name} ${how}`);

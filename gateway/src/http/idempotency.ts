@@ -1,15 +1,14 @@
 /** The header `Idempotency-Key`, which makes a write repeatable (docs/internals/idempotency-keys.md). */
 import { createHash } from "node:crypto";
-import { FINGERPRINT_BYTES, IDEMPOTENCY } from "@rhea/proto";
+import { FINGERPRINT_BYTES, IDEMPOTENCY, MAX_KEY_AHEAD_MS } from "@rhea/proto";
 import type { IdempotentOptions } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import type { Login } from "../auth/authenticator.js";
 import { Problem, invalid } from "./problem.js";
 import type { Call, Route } from "./route.js";
 
-/** With `MAX_AHEAD_MS`, it must stay below the 12 minutes for which a region keeps a key. */
+/** With `MAX_KEY_AHEAD_MS`, it must stay below the 12 minutes for which a region keeps a key. */
 const MAX_AGE_MS = 600_000;
-const MAX_AHEAD_MS = 60_000;
 
 const HEX = "[0-9a-fA-F]";
 const UUID_V7 = `${HEX}{8}-${HEX}{4}-7${HEX}{3}-[89abAB]${HEX}{3}-${HEX}{12}`;
@@ -32,7 +31,7 @@ export function parseIdempotencyKey(header: string, nowMs: number): { digits: st
   const digits = header.replace(/["-]/g, "").toLowerCase();
   const issuedAt = Number.parseInt(digits.slice(0, 12), 16);
   const seconds = Math.round(Math.abs(issuedAt - nowMs) / 1_000);
-  if (issuedAt > nowMs + MAX_AHEAD_MS)
+  if (issuedAt > nowMs + MAX_KEY_AHEAD_MS)
     throw invalid(`the time in the Idempotency-Key is ${seconds} s ahead of the gateway's clock: check both clocks`);
   if (issuedAt >= nowMs - MAX_AGE_MS) return { digits, issuedAt };
   throw new Problem(

@@ -1,38 +1,14 @@
 /** Compares and intersects the access of users, and narrows a RheaCluster's spec by an edit. Pure. */
-import { USER_LIMITS } from "@rhea/proto";
+import { commonGrants, isGrantCovered } from "@rhea/proto";
 import { quantityBytes, type RheaClusterSpec, type UserSpec } from "@rhea/resources";
 import { defined } from "../defined.js";
 
 /** What a RheaUser asks for, with its defaults. */
 export type Access = Required<Pick<UserSpec, "grants" | "quota" | "serviceAccounts">>;
 
-interface Grant {
-  readonly prefix: string;
-  readonly access: string;
-}
-
 type Accounts = Access["serviceAccounts"];
 
 export const overlaps = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a);
-
-const longer = <T extends { readonly prefix: string }>(a: T, b: T): T => (a.prefix.length > b.prefix.length ? a : b);
-
-const isCovered = ({ prefix, access }: Grant, by: readonly Grant[]): boolean =>
-  by.some((other) => prefix.startsWith(other.prefix) && (access === "read" || other.access === "write"));
-
-/** The grants that both give: `before` itself, unless `after` takes something away. */
-export function commonGrants<T extends Grant>(before: readonly T[], after: readonly T[]): readonly T[] {
-  if (before.every((grant) => isCovered(grant, after))) return before;
-  const common = before.flatMap((x) =>
-    isCovered(x, after)
-      ? [x]
-      : after
-          .filter((y) => overlaps(x.prefix, y.prefix))
-          .map((y) => ({ ...longer(x, y), access: x.access === "write" ? y.access : "read" })),
-  );
-  const distinct = new Map(common.map((grant) => [`${grant.access} ${grant.prefix}`, grant]));
-  return [...distinct.values()].slice(0, USER_LIMITS.grants);
-}
 
 function commonAccounts(a: Accounts, b: Accounts): Accounts {
   return a.filter(({ namespace, name }) => b.some((other) => other.namespace === namespace && other.name === name));
@@ -50,7 +26,7 @@ export function commonAccess(a: Access, b: Access): Access {
 /** Whether `access` gives nothing that `bound` does not. */
 export function isWithin(access: Access, bound: Access): boolean {
   return (
-    access.grants.every((grant) => isCovered(grant, bound.grants)) &&
+    access.grants.every((grant) => isGrantCovered(grant, bound.grants)) &&
     quantityBytes(access.quota) <= quantityBytes(bound.quota) &&
     commonAccounts(access.serviceAccounts, bound.serviceAccounts).length === access.serviceAccounts.length
   );

@@ -33,7 +33,7 @@ export {
   teamPrefix,
   wantedAccess,
 } from "./teams.js";
-export { commonAccess, commonGrants, isWithin, narrowSpec, type Access } from "./access.js";
+export { commonAccess, isWithin, narrowSpec, type Access } from "./access.js";
 export { isTeamUser, pdUserOf, type DeclaredUser } from "./users.js";
 export {
   API_VERSION,

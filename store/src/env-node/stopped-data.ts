@@ -35,6 +35,8 @@ export interface StoppedReplica {
   readonly peerId: number;
   readonly descriptor: RegionDescriptor;
   readonly appliedIndex: number;
+  /** As of the applied entry. `timestamp` is region time. */
+  readonly counters: { readonly revision: number; readonly sequenceFloor: number; readonly timestamp: number };
   /** The approximate size. */
   readonly bytes: number;
   /** False where the engine has lost a batch, which may have held rows of this replica. */
@@ -153,6 +155,11 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<{ kv: 
   );
 }
 
+function countersOf(applied: { revision: number; sequenceFloor?: number | undefined; timestamp: number }) {
+  const { revision, sequenceFloor = 0, timestamp } = applied;
+  return { revision, sequenceFloor, timestamp };
+}
+
 async function listReplicas(
   kv: KvEngine,
   retainedDirectory: string,
@@ -176,6 +183,7 @@ async function listReplicas(
       damage,
       intentCount: intents?.holders.size ?? 0,
       appliedIndex: applied.index,
+      counters: countersOf(applied),
       bytes: applied.approximateSize,
       rows: rowsHere(descriptor, applied.timestamp),
       keyspaceRows: () => keyspaceRowsInEngine(kv.snapshot(), descriptor),
@@ -187,6 +195,7 @@ async function listReplicas(
       peerId,
       descriptor,
       appliedIndex: applied.index,
+      counters: countersOf(applied),
       bytes: applied.approximateSize,
       isWhole: isWhole || place !== "engine",
       damage: place === "engine" ? damage : [],

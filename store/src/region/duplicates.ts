@@ -84,7 +84,7 @@ function responseToKey(
       return gone("an earlier attempt deleted a part of the range, whose regions have merged since: use a new key");
     default:
       return gone(
-        "the stores have evicted idempotency keys as old as this one: an earlier attempt may have been applied, so read the data before you use a new key; if this key is new, check your clock",
+        "the stores have evicted idempotency keys as old as this one, or have taken over their data since: an earlier attempt may have been applied, so read the data before you use a new key; if this key is new, check your clock",
       );
   }
 }

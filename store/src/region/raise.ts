@@ -3,7 +3,7 @@
  * (docs/internals/counters.md).
  */
 import { yieldBeforeLongStep } from "@rhea/common";
-import { FenceMode, type Command } from "@rhea/proto";
+import { FOREIGN_REPEATS_LEVEL, FenceMode, type Command, type Raise } from "@rhea/proto";
 import { SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
 import { raisedKeyspaceRecord } from "./keyspace/raised-record.js";
@@ -18,12 +18,20 @@ const SLICE_ROWS = 512;
 
 const saturatingAdd = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
 
-/**
- * Reads what the command needs, and changes nothing. The margins are added only if the command raises the revision, so
- * a repeated command does not add them twice. Throws CORRUPTION.
- */
-export async function prepareRaise(region: Region, command: Command): Promise<StateChange> {
-  const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = decodeRaise(command);
+/** Reads what the command needs, and changes nothing. Throws CORRUPTION. */
+export async function prepareRaise(region: Region, command: Command, featureLevel: number): Promise<StateChange> {
+  const raise = decodeRaise(command);
+  const raiseCounters = await prepareCounters(region, raise);
+  if (raise.repeatsBefore === 0 || featureLevel < FOREIGN_REPEATS_LEVEL) return raiseCounters;
+  return (state) => {
+    raiseCounters(state);
+    state.sessions.refuseBefore(raise.repeatsBefore, state.time.timestamp);
+  };
+}
+
+/** The margins are added only if the command raises the revision, so a repeated command does not add them twice. */
+async function prepareCounters(region: Region, raise: Raise): Promise<StateChange> {
+  const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = raise;
   if (revision <= region.revision) {
     return (state) => {
       if (sequenceFloor <= region.sequenceFloor) return;

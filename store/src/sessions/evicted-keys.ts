@@ -9,8 +9,10 @@ import { crc32OfLatin1, fromLatin1, toLatin1 } from "@rhea/common";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { SLICE_MS, sliceStartOf, userOf, type KeyRecord } from "./key-record.js";
 
-/** The long period is for the watermarks of level 12, which cover many minutes. */
+/** The long period is for raises and the watermarks of level 12, which cover many minutes. */
 const PERIOD_MS = { short: 16 * SLICE_MS, long: 2 ** 20 } as const;
+/** In place of a user, for a tombstone of the long period that covers everybody's keys. */
+export const ALL_USERS = -1;
 /** The estimated memory of a tombstone without its hashes. */
 const TOMBSTONE_BYTES = 256;
 
@@ -56,8 +58,9 @@ export class EvictedKeys {
   /** True for every evicted key, and rarely for another that is as old. */
   mayHave(id: string, fingerprint: string, issuedAt: number): boolean {
     if (this.#bytes === 0) return false;
-    return Object.values(PERIOD_MS).some((periodMs) => {
-      const tombstone = this.#tombstones.get(idOf(userOf(id), periodMs, issuedAt));
+    const own = Object.values(PERIOD_MS).map((periodMs) => idOf(userOf(id), periodMs, issuedAt));
+    return [...own, idOf(ALL_USERS, PERIOD_MS.long, issuedAt)].some((period) => {
+      const tombstone = this.#tombstones.get(period);
       if (tombstone === undefined || issuedAt < tombstone.from || issuedAt >= tombstone.to) return false;
       return tombstone.hashes?.includes(hashOf(id, fingerprint)) ?? true;
     });

@@ -9,7 +9,7 @@ import { coversRange, overlaps, toLatin1, type KeyRange } from "@rhea/common";
 import { CommandKind, CommandResult, primaryKeyOf, toBytes, type Command } from "@rhea/proto";
 import { encodeSession, type SessionRecord } from "../format/session-record.js";
 import { RangeSet } from "../kv/range-set.js";
-import { EvictedKeys } from "./evicted-keys.js";
+import { ALL_USERS, EvictedKeys } from "./evicted-keys.js";
 import {
   belongsTo,
   fingerprintOf,
@@ -119,6 +119,11 @@ export class IdempotencyKeys {
   adopt(records: Iterable<Entry>, watermarks: Iterable<readonly [user: number, date: number]>, nowMs: number): void {
     this.#unite(records);
     for (const [user, date] of watermarks) this.#evicted.addDates(user, date - KEY_LIFETIME_MS, date, nowMs);
+  }
+
+  /** Refuses every unknown key that is dated before `date`, for as long as a gateway can accept it. */
+  refuseBefore(date: number, nowMs: number): void {
+    this.#evicted.addDates(ALL_USERS, Math.max(0, date - KEY_LIFETIME_MS), date, nowMs);
   }
 
   /** Adds the keys of a merged neighbour. `shiftMs` converts its clock to this region's. */

@@ -50,6 +50,11 @@ export class RegionKeys {
     this.#claimed = undefined;
   }
 
+  /** See {@link IdempotencyKeys.refuseBefore}. */
+  refuseBefore(date: number, timestamp: number): void {
+    (this.#current ??= new IdempotencyKeys()).refuseBefore(date, timestamp);
+  }
+
   /** See {@link IdempotencyKeys.expire}. */
   expire(timestamp: number, maxBytes?: number): void {
     this.#current?.expire(timestamp, maxBytes);

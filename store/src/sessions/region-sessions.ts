@@ -182,6 +182,14 @@ export class RegionSessions {
   }
 
   /**
+   * Refuses the writes issued before this time that the region does not know: another cluster may have applied them.
+   */
+  refuseBefore(issuedAt: number, timestamp: number): void {
+    for (const { table } of this.#parts) table.refuseBefore(issuedAt, timestamp);
+    this.#keys.refuseBefore(issuedAt, timestamp);
+  }
+
+  /**
    * Adds a merged neighbour's tables to those of `range`. `shiftMs` converts the neighbour's clock to this region's,
    * which reads `timestamp`.
    */

@@ -274,6 +274,15 @@ export class SessionTable {
     if (session !== undefined) this.#drop(clientId, session, timestamp);
   }
 
+  /** Raises the watermark of all users to `issuedAt`. */
+  refuseBefore(issuedAt: number, timestamp: number): void {
+    const head = this.#watermarkRecord(0, timestamp);
+    if (issuedAt <= head.oldestIssuedAt) return;
+    head.oldestIssuedAt = issuedAt;
+    this.hasForgotten = true;
+    this.#dirty.add("0");
+  }
+
   /** A copy for a child region; every record of it still has to be stored. */
   copy(policy = this.#policy): SessionTable {
     const table = new SessionTable(policy);

@@ -1,5 +1,5 @@
-import { weightOf } from "@rhea/proto";
-import { clusterSettings, commonGrants, isTeamUser, type DesiredCluster } from "../../api/index.js";
+import { commonGrants, weightOf } from "@rhea/proto";
+import { clusterSettings, isTeamUser, type DesiredCluster } from "../../api/index.js";
 import { EMPTY_PLAN, type Action, type PlanPart } from "../action.js";
 import { makeContext, type Context } from "../health/store-health.js";
 import type { Observed, PdUser } from "../observed.js";

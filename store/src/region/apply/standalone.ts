@@ -82,7 +82,9 @@ const HANDLERS: Record<StandaloneKind, Handler> = {
   [CommandKind.CMD_PURGE_HISTORY]: withSession(preparePurge),
   [CommandKind.CMD_TRIM_HISTORY]: withSession(prepareTrim),
   [CommandKind.CMD_RESTORE_HISTORY]: withSession(prepareRestoreHistory),
-  [CommandKind.CMD_RAISE]: withSession((region, { command }) => prepareRaise(region, command)),
+  [CommandKind.CMD_RAISE]: withSession((region, { command, featureLevel }) =>
+    prepareRaise(region, command, featureLevel),
+  ),
   [CommandKind.CMD_FENCE]: withSession((region, { command }) => prepareFence(region, command)),
   [CommandKind.CMD_MIRROR]: withSession(prepareMirror),
 };

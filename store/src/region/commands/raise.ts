@@ -25,11 +25,12 @@ function checkNumber(name: string, value: number, max = Number.MAX_SAFE_INTEGER)
 
 function checkRaise(command: Command): void {
   checkRange(command.key, command.endKey);
-  const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = decodeRaise(command);
+  const { revision, sequenceFloor, sequenceMargin, keyspaceMargin, repeatsBefore } = decodeRaise(command);
   checkNumber("raiseCounters: revision", revision, MAX_RAISED_REVISION);
   checkNumber("raiseCounters: keyspaceMargin", keyspaceMargin, MAX_RAISED_REVISION);
   checkNumber("raiseCounters: sequenceFloor", sequenceFloor);
   checkNumber("raiseCounters: sequenceMargin", sequenceMargin);
+  checkNumber("raiseCounters: repeatsBefore", repeatsBefore, MAX_RAISED_REVISION);
   if (revision === 0 && sequenceMargin + keyspaceMargin > 0)
     throw new RheaError("INVALID_ARGUMENT", "raiseCounters: a margin needs a revision, which makes it safe to repeat");
 }

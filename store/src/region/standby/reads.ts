@@ -12,8 +12,8 @@ import type { RegionView } from "../view.js";
 const PAGE = { bytes: 1_000_000, rows: 4_096 } as const;
 const SLICE_ROWS = 512;
 
-export function readFence({ fence, revision }: RegionView): ReadResultInit {
-  return { value: toBytes(Fence, { ...fence, revision }) };
+export function readFence({ fence, revision, sequenceFloor }: RegionView): ReadResultInit {
+  return { value: toBytes(Fence, { ...fence, revision, sequenceFloor }) };
 }
 
 function allRows({ context }: RegionView, range: KvRange): AsyncIterable<readonly KvEntry[], void> {

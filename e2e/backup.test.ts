@@ -129,7 +129,8 @@ describe("backup and restore", function () {
     await kv.putAll(["u/c", "u/d"].map((key) => ({ key, value: "2" })));
     await nextPoint();
 
-    const { examples } = await source.run(`${restore} --dry-run`);
+    const { examples } = await source.run(`${restore} --replace --dry-run`);
+    await source.refuses(`${restore} --dry-run`, /has data, such as key .*u\/c/);
     assert.deepEqual(examples, { added: ["u/a", "u/b"], changed: ["u/c"], deleted: ["u/d"] });
     await source.refuses(`${restore} --yes`, /has data, such as key .*u\/c/);
     await source.refuses(`${restore} --replace`, /not confirmed/);

@@ -52,7 +52,16 @@ describe("the data of a release", function () {
 
         assert.equal(existsSync(inFolder("backup")), !isOneOf(WITHOUT_BACKUPS));
         if (!isOneOf(WITHOUT_BACKUPS)) {
-          await rheactl("--pd", pd.address, "restore", "--from", inFolder("backup"), "--replace", "--yes");
+          await rheactl(
+            "--pd",
+            pd.address,
+            "restore",
+            "--from",
+            inFolder("backup"),
+            "--whole-cluster",
+            "--replace",
+            "--yes",
+          );
           await assertWhole(kv, true);
         }
         await closers.close();

@@ -33,6 +33,12 @@ const NOT_WITH_KEY = [
 function withScopeFlags(command: Command): Command {
   return command
     .addOption(
+      new Option(
+        "--whole-cluster",
+        "everything: the default, but --replace needs it if the cluster has data",
+      ).conflicts(["key", "prefix", "all", "keyspace"]),
+    )
+    .addOption(
       new Option("--key <key>", "roll back only this key; it is deleted if it was created since").conflicts(
         NOT_WITH_KEY,
       ),
@@ -79,7 +85,7 @@ export function addRestoreCommand(program: Command, run: Runner): void {
         "prefix",
       ),
     )
-    .option("--dry-run", "show what would be added, changed and deleted")
+    .option("--dry-run", "show what the same command would add, change and delete, or its refusal")
     .option("--yes", "do not ask for confirmation")
     .addOption(
       new Option(

@@ -121,13 +121,9 @@ export class BackupAgent {
 
   /** Resolves after `signal` is aborted. It throws InvariantError, and reports and retries all other failures. */
   async run(): Promise<void> {
-    const { env, signal, intervalMs, readMetadata } = this.#options;
-    const refreshMetadata = () =>
-      this.#metadataFailures.attempt("reading settings from PD", async () => {
-        this.#metadata = (await readMetadata()) ?? this.#metadata;
-      });
-    await Promise.race([refreshMetadata(), sleep(env.scheduler, METADATA_WAIT_MS, signal)]);
-    void this.#repeat(intervalMs, refreshMetadata);
+    const { intervalMs } = this.#options;
+    await this.#awaitMetadata();
+    void this.#repeat(intervalMs, () => this.#refreshMetadata());
     await Promise.all([
       this.#repeat(intervalMs, () => this.#queueRound(this.#options.hasStandby?.() === true)),
       this.#repeat(MAINTENANCE_POLL_MS, () => this.#maintain()),
@@ -143,12 +139,25 @@ export class BackupAgent {
       env.logger.log("warn", "stopping without a last restore point: recent writes may not be archived");
   }
 
-  /** Archives a complete point with every write that was acknowledged before this call. */
+  /** Archives a complete point with every write and change of users that was acknowledged before this call. */
   async archiveNow(): Promise<Manifest> {
+    await this.#awaitMetadata();
     const manifest = await this.#queueRound(true);
     if (manifest !== undefined) return manifest;
     const { summary } = this.#failures;
     throw new RheaError("UNAVAILABLE", summary, { details: { summary } });
+  }
+
+  #refreshMetadata(): Promise<unknown> {
+    return this.#metadataFailures.attempt("reading settings from PD", async () => {
+      this.#metadata = (await this.#options.readMetadata()) ?? this.#metadata;
+    });
+  }
+
+  /** While PD is down, points keep its last answer. */
+  async #awaitMetadata(): Promise<void> {
+    const { env, signal } = this.#options;
+    await Promise.race([this.#refreshMetadata(), sleep(env.scheduler, METADATA_WAIT_MS, signal)]);
   }
 
   /** Undefined if the round failed. */

@@ -4,6 +4,7 @@
  * JSON, so the field names are part of the format.
  */
 import { RheaError } from "@rhea/common";
+import type { Grant, Revocation } from "@rhea/proto";
 import { createObject } from "../objects/create-object.js";
 import { isRefusal } from "../objects/object-store.js";
 import { isUnreadable } from "./read-blocks.js";
@@ -38,6 +39,13 @@ export interface ArchiveHead {
   readonly link?: { readonly from: string; readonly base: string } | undefined;
 }
 
+/** What the primary has taken from native users, and a standby still gives. */
+export interface WithdrawnAccess {
+  /** With the primary's grants, or without any if it has removed the user. */
+  readonly users: readonly { readonly name: string; readonly grants?: readonly Grant[] }[];
+  readonly revocations: readonly Revocation[];
+}
+
 /** The restore point that a standby's data equals, with what a promotion needs even if the location is gone. */
 export interface Position {
   readonly manifest: ObjectRef;
@@ -46,6 +54,7 @@ export interface Position {
   readonly highestRevision: number;
   readonly sequenceFloor: number;
   readonly timestampMs: number;
+  readonly withdrawn?: WithdrawnAccess | undefined;
 }
 
 /** A backup agent, and the role and location that it asks for. */

@@ -4,7 +4,7 @@
  */
 import { timestampParts, type RheaClient } from "@rhea/client";
 import { fromLatin1 } from "@rhea/common";
-import { defaultMargins } from "@rhea/proto";
+import { defaultMargins, repeatsBefore } from "@rhea/proto";
 import { NAMESPACE, type MaterializedRow } from "./materialize.js";
 import { renamed } from "./keys.js";
 import { mergeJoin, type Batches } from "./layers.js";
@@ -35,6 +35,8 @@ export interface CounterPlan {
   readonly margins: Margins;
   /** A prefix is restored into the cluster that it came from, whose counters have never gone back. */
   readonly hasLiveCounters: boolean;
+  /** The target is the cluster that wrote the backup, and so knows which writes it has applied. */
+  readonly isInPlace: boolean;
 }
 
 export const saturatingSum = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
@@ -73,7 +75,12 @@ export async function restoreCounters(client: RheaClient, plan: CounterPlan, now
   // All regions share one floor: a merge after the newest point may have raised any revision to its neighbour's.
   const revision = Math.max(...points.map(({ highestRevision }) => highestRevision));
   const floor = [...chosen.ranges, ...newest.ranges].reduce((max, range) => Math.max(max, range.sequenceFloor), 0);
+  // A time in the future would refuse the restore's own writes.
+  const pointMs = Math.floor(Math.min(chosen.point.timeMs, nowMs));
+  // The clients of an open cluster have writes in flight, which must not be taken for repeats.
+  const refusedBefore = plan.request.scope.kind === "cluster" ? repeatsBefore(pointMs, nowMs) : pointMs;
   await client.raiseCounters({
+    repeatsBefore: plan.isInPlace ? 0 : refusedBefore,
     prefix: fromLatin1(targetPrefix(plan.request.scope)),
     revision: revision + plan.margins.revisions,
     sequenceFloor: saturatingSum(floor, plan.margins.sequences),

@@ -1,6 +1,6 @@
 /**
  * Plans the restore of etcd keyspaces. Keys and leases come from the chosen point. Users, roles, client CAs and the
- * revision come from the last point at which the keyspace served.
+ * revision come from the running keyspace, or else from the last point at which it served.
  */
 import { RheaError } from "@rhea/common";
 import { MIN_REVISION_STEP, type KeyspaceContents } from "@rhea/etcd/files";
@@ -10,6 +10,7 @@ import { incarnationsSince, missingKeyspace, type Incarnation } from "../history
 import { earliestTimeOf } from "../repository/data-order.js";
 import { rfc3339 } from "../repository/names.js";
 import { marginsAfter } from "./counters.js";
+import { keptAuth, originOf, sourceAuth, unlessOutdated, type LiveAuth } from "./live-auth.js";
 import { readKeyspace } from "./read-keyspace.js";
 import type { RestoreDependencies, RestoreRequest } from "./request.js";
 import type { RestoreSource } from "./source.js";
@@ -22,6 +23,8 @@ export interface KeyspaceCreation {
   readonly contents: KeyspaceContents;
   readonly settings: KeyspaceSettingsInit;
   readonly owner: string;
+  /** It keeps the users and roles of the keyspace that it replaces. */
+  readonly keepsAuth: boolean;
 }
 
 export interface KeyspaceStep {
@@ -34,8 +37,8 @@ export interface KeyspaceStep {
     readonly pointId: string;
     /** As requested. A run that continued another with a smaller margin could be opened by that one. */
     readonly revisionMargin: number | undefined;
-    /** The time of the point that its users and roles come from. */
-    readonly authTimeMs: number;
+    /** The time of the point that its users and roles come from. Undefined for those of a running keyspace. */
+    readonly authTimeMs: number | undefined;
     /** The first revision that it serves, unless the keyspace that it replaces passes that meanwhile. */
     readonly revision: number;
   };
@@ -55,12 +58,14 @@ interface Candidate {
   readonly name: string;
   readonly archived: KeyspaceContents;
   readonly live: KeyspaceInfo | undefined;
+  /** Of `live`, if they stay. */
+  readonly kept: LiveAuth | undefined;
+  /** Of the running keyspace that is copied. */
+  readonly copied?: LiveAuth | undefined;
 }
 
 type Incarnations = ReadonlyMap<string, readonly Incarnation[]>;
 
-/** A restored keyspace continues its origin. One that was deleted and created again may be another tenant's. */
-const originOf = ({ id, originId }: Pick<Incarnation, "id" | "originId">): number => originId ?? id;
 /** The keyspace serves clients, or did until an interrupted restore replaced it. */
 const wasInUse = (live: KeyspaceInfo | undefined): boolean =>
   live !== undefined && (isInUse(live) || live.replaced !== null);
@@ -139,15 +144,17 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
   // Of a keyspace that was gone by the chosen point, only the revision counts.
   const isSinceChosen = ({ timeMs }: Incarnation): boolean => timeMs >= atChosen.timeMs;
   const last = ofSource.filter(isSinceChosen).findLast((each) => originOf(each) === originOf(archived)) ?? atChosen;
-  const { auth, timeMs: authTimeMs } = last;
+  const kept = unlessOutdated(candidate.kept, last.auth);
+  const auth = kept ?? unlessOutdated(candidate.copied, last.auth) ?? last.auth;
+  const authTimeMs = auth === last.auth ? last.timeMs : undefined;
   const hasRights = auth.isEnabled || (last.settings?.clientCas?.certificates.length ?? 0) > 0;
-  if (hasRights && authTimeMs < source.newest.point.timeMs)
+  if (hasRights && authTimeMs !== undefined && authTimeMs < source.newest.point.timeMs)
     warnings.push(
       `keyspace ${from} was deleted or replaced after ${rfc3339(authTimeMs)}: rights revoked since then come back`,
     );
-  if (!auth.isEnabled)
+  if (!auth.isEnabled && kept === undefined)
     checkAuthOff(context, candidate, [...ofSource.slice(-1), ...ofTarget.slice(-1)].filter(isSinceChosen));
-  if (!auth.isEnabled && archived.auth.isEnabled)
+  if (!auth.isEnabled && (archived.auth.isEnabled || last.auth.isEnabled))
     warnings.push(`keyspace ${from} had authentication turned off after this point, and it stays off`);
   const revision = firstRevision(context, candidate, [last, ...ofSource, ...ofTarget]);
   // A client CA is bound to its keyspace's name. Those that the target trusts now are newer than any in the backup.
@@ -163,6 +170,7 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
     contents: { ...archived, auth },
     settings,
     owner,
+    keepsAuth: kept !== undefined,
     pointId: source.chosen.point.id,
     revisionMargin: request.revisionMargin,
     authTimeMs,
@@ -175,7 +183,7 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
  * For a keyspace whose rollback was unfinished at the point. If it were left out, the operator or a client would create
  * it again, empty and without authentication.
  */
-async function planClose(context: PlanContext, { name, archived, live }: Candidate): Promise<KeyspaceStep> {
+async function planClose(context: PlanContext, { name, archived, live, kept }: Candidate): Promise<KeyspaceStep> {
   context.warnings.push(
     `keyspace ${name} stays closed, because it was being rolled back at this point: roll it back again, to a point from rheactl backup history --keyspace ${name}`,
   );
@@ -183,7 +191,7 @@ async function planClose(context: PlanContext, { name, archived, live }: Candida
   const newest = await readKeyspace(context.source.newest, name);
   const successor = newest !== undefined && originOf(newest) === originOf(archived) ? newest : undefined;
   const settings = (wasInUse(live) ? live : successor)?.settings ?? {};
-  const placeholder = { contents: archived, settings, owner: archived.owner };
+  const placeholder = { contents: archived, settings, owner: archived.owner, keepsAuth: kept !== undefined };
   return { name, action: "close", live, placeholder };
 }
 
@@ -206,10 +214,14 @@ export async function planKeyspaces(context: PlanContext): Promise<KeyspaceStep[
     const archived = await readKeyspace(source.chosen, from, onBytes);
     const name = scope.kind === "keyspace" ? scope.to : from;
     const live = target.keyspaces.find((each) => each.name === name);
-    if (archived?.state === KeyspaceState.KEYSPACE_SERVING) candidates.push({ from, name, archived, live });
-    else if (scope.kind === "keyspace") throw await missingKeyspace(dependencies, point, from);
+    const kept = archived && (await keptAuth(dependencies, live, archived));
+    if (archived?.state === KeyspaceState.KEYSPACE_SERVING) {
+      const isCopy = from !== name && kept === undefined;
+      const copied = isCopy ? await sourceAuth(dependencies, from, archived, warnings) : undefined;
+      candidates.push({ from, name, archived, live, kept, copied });
+    } else if (scope.kind === "keyspace") throw await missingKeyspace(dependencies, point, from);
     else if (archived?.state === KeyspaceState.KEYSPACE_LOADING && archived.replaced !== null)
-      closed.push(await planClose(context, { from, name, archived, live }));
+      closed.push(await planClose(context, { from, name, archived, live, kept }));
     else if (archived?.state === KeyspaceState.KEYSPACE_LOADING)
       warnings.push(
         `keyspace ${from} is skipped, because it was still loading at this point: see rheactl backup history --keyspace ${from}`,

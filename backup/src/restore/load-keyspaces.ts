@@ -71,16 +71,18 @@ export async function discardLoads(
   }
 }
 
-function creationOf({ contents, settings, owner }: KeyspaceCreation) {
+function creationOf({ contents, settings, owner, keepsAuth }: KeyspaceCreation) {
   const originId = contents.originId ?? contents.id;
-  return { forLoading: true, settings: { ...settings, ...LOADING_QUOTA }, owner, originId };
+  return { forLoading: true, settings: { ...settings, ...LOADING_QUOTA }, owner, originId, keepsAuth };
 }
 
 /** Identifies all that a load writes. The point stands for the keys, the leases and the remaining settings. */
-function loadIdOf({ pointId, revisionMargin, contents, settings, owner }: Load): string {
+function loadIdOf({ pointId, revisionMargin, contents, settings, owner, keepsAuth }: Load): string {
   const { clientCas, clientNames, passwordLogin, tokenTtlMs } = settings;
   const cas = clientCas?.certificates?.map(toLatin1) ?? [];
-  const access = [contents.auth, cas, clientNames?.names ?? [], passwordLogin === true, tokenTtlMs ?? null, owner];
+  // Kept users are not loaded, and replicas list them in different orders.
+  const auth = keepsAuth ? "kept" : contents.auth;
+  const access = [auth, cas, clientNames?.names ?? [], passwordLogin === true, tokenTtlMs ?? null, owner];
   return hash("sha256", JSON.stringify([pointId, revisionMargin, contents.id, access]), "base64url");
 }
 

@@ -20,6 +20,8 @@ export interface RestoreRequest {
   readonly selector: PointSelector;
   readonly scope: RestoreScope;
   readonly onConflict: ConflictPolicy;
+  /** The scope `cluster` is only the default, so `replace` is refused for a cluster that has data. */
+  readonly isScopeImplied?: boolean | undefined;
   /** Lets a keyspace whose authentication was turned on after the backup be restored with it off. */
   readonly allowAuthOff?: boolean | undefined;
   /** Default: see `defaultMargins`. */

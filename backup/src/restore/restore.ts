@@ -29,8 +29,6 @@ import { inspectTarget, refuseMissingSlash, type RestoreTarget } from "./target.
 export interface RestorePlan extends CounterPlan {
   readonly target: RestoreTarget;
   readonly sequenceCount: number;
-  /** The target is the cluster that wrote the backup. */
-  readonly isInPlace: boolean;
   readonly hasLiveLocks: boolean;
   readonly keyspaces: readonly KeyspaceStep[];
   /** The settings and users that will change. */
@@ -51,8 +49,8 @@ export async function planRestore(
     covering: [sourceRange(requested.scope)],
   };
   const point = await resolvePoint(dependencies.repository, selector, catalog);
-  if (target.conflict !== undefined && requested.onConflict === "refuse")
-    throw new RheaError("ALREADY_EXISTS", target.conflict);
+  const onConflict = requested.isScopeImplied === true ? "refuse" : requested.onConflict;
+  if (target.conflict !== undefined && onConflict === "refuse") throw new RheaError("ALREADY_EXISTS", target.conflict);
   const { unfinished = point.id, info } = target;
   // A cluster that has refused clients since bootstrap has nothing to lose, and its job must follow a corrected spec.
   if (unfinished !== point.id && requested.onConflict !== "replace" && info.restore?.atBootstrap !== true) {
@@ -60,7 +58,10 @@ export async function planRestore(
     throw new RheaError("OPERATION_REFUSED", `a restore of another point is unfinished: ${advice}`);
   }
   // While an unfinished restore blocks clients, the cluster holds only what that run wrote or was told to replace.
-  const request: RestoreRequest = target.unfinished === undefined ? requested : { ...requested, onConflict: "replace" };
+  const request: RestoreRequest = {
+    ...requested,
+    onConflict: target.unfinished === undefined ? onConflict : "replace",
+  };
   if (request.scope.kind === "prefix" && request.onConflict === "replace")
     await refuseMissingSlash(dependencies.client, request.scope.to);
   const source = await openSource(dependencies, request, point, catalog);
@@ -85,7 +86,8 @@ async function planFrom(
   // A cluster that began after the point has only the id in common with the one that wrote it.
   const hasPoint = isSameCluster && target.info.bootstrappedAt <= newest.timeMs;
   const hasLiveCounters = scope.kind === "prefix" && hasPoint && (revisionMargin ?? sequenceMargin) === undefined;
-  const counters = { request, source, hasLiveCounters, margins: marginsAfter(request, nowMs - earliestTimeOf(newest)) };
+  const margins = marginsAfter(request, nowMs - earliestTimeOf(newest));
+  const counters = { request, source, hasLiveCounters, isInPlace: hasPoint, margins };
   let sequenceCount = 0;
   for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
   const warnings = [...source.warnings];
@@ -114,7 +116,7 @@ async function planFrom(
   }
   const keyspaces = await planKeyspaces({ dependencies, request, source, target, nowMs, warnings });
   const hasLiveLocks = hasPoint && (scope.kind === "prefix" || target.conflict !== undefined);
-  const plan = { ...counters, target, sequenceCount, isInPlace: hasPoint, hasLiveLocks, keyspaces, warnings };
+  const plan = { ...counters, target, sequenceCount, hasLiveLocks, keyspaces, warnings };
   if (scope.kind !== "cluster") return { ...plan, config: {} };
   // A cluster that is rolled back in place keeps its own users, which are newer than any in the backup.
   const users =

@@ -41,7 +41,7 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
   const isOwn = ({ owner }: KeyspaceInfo) => scope.kind === "keyspace" && owner !== "" && owner === scope.owner;
   const used = keyspaces.find((each) => (isOwn(each) ? isInUse(each) : hasData(each)));
   const replace = "--replace to make it equal to the backup";
-  if (used !== undefined && !isInUse(used))
+  if (used !== undefined && !isInUse(used) && scope.kind === "keyspace")
     return `keyspace ${used.name} is being imported or restored: if that was interrupted, use ${replace}`;
   if (scope.kind === "keyspace")
     return used && `keyspace ${used.name} exists, with ${used.keys} keys: use --as for another name, or ${replace}`;
@@ -58,7 +58,7 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
     return first && `prefix ${quoteKey(prefix)} has data, such as key ${quoteKey(first.key)}: ${advice}`;
   }
   const occupiedBy = (what: string): string =>
-    `the cluster has data, such as ${what}: restore into an empty one, choose a --prefix or --keyspace, or use ${replace}`;
+    `the cluster has data, such as ${what}: restore into an empty one, choose a --prefix or --keyspace, or use --whole-cluster with ${replace}`;
   if (first !== undefined) return occupiedBy(`key ${quoteKey(first.key)}`);
   for await (const { key } of client.sequences()) return occupiedBy(`sequence ${quoteKey(key)}`);
   return used && occupiedBy(`keyspace ${used.name}`);

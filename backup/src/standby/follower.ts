@@ -22,6 +22,7 @@ import { readDelta } from "./delta.js";
 import { newestPoint, requireLevelOf } from "./join.js";
 import type { LocalSite } from "./local-site.js";
 import { mirrorRows } from "./mirror-rows.js";
+import { withdrawnAccess } from "./withdrawn-access.js";
 
 const ARCHIVED_KINDS = rowPrefixes("restored", "resolved");
 /** How long the objects of a point that a search has found may take to arrive in a replicated bucket. */
@@ -200,7 +201,9 @@ export class Follower {
       (max, each) => Math.max(max, each.sequenceFloor),
       site.record.position?.sequenceFloor ?? 0,
     );
-    await site.update({ applying: undefined, position: positionAt(manifest, epoch, floor) });
+    const { metadata } = manifest;
+    const withdrawn = metadata ? withdrawnAccess(metadata.config, config) : site.record.position?.withdrawn;
+    await site.update({ applying: undefined, position: { ...positionAt(manifest, epoch, floor), withdrawn } });
     this.#nextSearchMs = env.clock.monotonicMs() + MAX_POINT_GAP_MS;
   }
 

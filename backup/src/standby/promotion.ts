@@ -9,6 +9,7 @@ import {
   ROW_KINDS,
   defaultMargins,
   policyCallsOf,
+  repeatsBefore,
   type StoredRow,
 } from "@rhea/proto";
 import { listHeads } from "../repository/chain.js";
@@ -23,6 +24,7 @@ import { restartedLeaseMs } from "../restore/locks.js";
 import { ALL_KEYS } from "../restore/materialize.js";
 import { refusal, type LocalSite } from "./local-site.js";
 import { mirrorRows } from "./mirror-rows.js";
+import { withdrawAccess } from "./withdrawn-access.js";
 
 /** Merges add to a revision until the fences close, and a region gets the margins only if its revision is raised. */
 const REVISION_HEADROOM = 1_000_000;
@@ -124,14 +126,16 @@ async function fitPolicies(site: LocalSite, untilMs: number, isComplete = false)
   await policyCallsOf(client).restore(parts, gap, call);
 }
 
-export async function finishPromotion(site: LocalSite): Promise<void> {
+export async function finishPromotion(site: LocalSite, nowMs: number): Promise<void> {
   const { client, call, record } = site;
-  const { sequenceFloor, timestampMs, epoch } = wholePosition(site);
+  const { sequenceFloor, timestampMs, epoch, manifest, withdrawn } = wholePosition(site);
   const { handover, sinceMs, margins = { revision: 0, sequence: 0 } } = currentEpoch(record);
   await site.setMode(FenceMode.FENCE_CLOSED);
   await fitPolicies(site, sinceMs, handover !== undefined);
+  await withdrawAccess(site, withdrawn, nowMs);
   await client.raiseCounters({
     ...call,
+    repeatsBefore: repeatsBefore(entryNamed(manifest.name).timeMs, nowMs),
     revision: record.promotedRevision,
     sequenceFloor: saturatingSum(sequenceFloor, margins.sequence),
     sequenceMargin: margins.sequence,
@@ -156,9 +160,10 @@ export async function beginDrill(site: LocalSite): Promise<void> {
 export async function openForDrill(site: LocalSite, nowMs: number): Promise<void> {
   const { client, call, record } = site;
   if (record.promotedRevision !== undefined) {
-    const { sequenceFloor, timestampMs } = wholePosition(site);
+    const { sequenceFloor, timestampMs, withdrawn } = wholePosition(site);
     await site.setMode(FenceMode.FENCE_CLOSED);
     await fitPolicies(site, nowMs);
+    await withdrawAccess(site, withdrawn, nowMs);
     const keyspaceMargin = defaultMargins(0).revision;
     await client.raiseCounters({ ...call, revision: record.promotedRevision, sequenceFloor, keyspaceMargin });
     await client.admin.raiseTimestamps(timestampMs + TIMESTAMP_MARGIN_MS, call);

@@ -34,7 +34,7 @@ const UNNOTICED =
   "the primary has not noticed this standby yet, so it cannot hand over. If this lasts over a minute, check that its backup agent runs";
 const REPLACED =
   "a backup agent that started later has asked for another role or location, so this one neither follows nor changes roles: stop one of the two, and restart the other";
-const OTHER_USERS = "the primary has other users or grants than this standby, which keeps its own when it is promoted";
+const OTHER_USERS = "the primary has other users or grants than this standby, which gains none when it is promoted";
 
 export interface SiteAgentOptions extends AgentOptions, RoleOptions {
   /** Gives an administrator's client with `forRestore`. It is called until it succeeds. */

@@ -17,6 +17,7 @@ export interface RestoreFlags extends RepositoryFlags {
   readonly base64?: boolean;
   readonly prefix?: string;
   readonly all?: boolean;
+  readonly wholeCluster?: boolean;
   readonly toPrefix?: string;
   readonly stripPrefix?: boolean;
   readonly keyspace?: string;
@@ -98,9 +99,11 @@ export function requestOf(flags: RestoreFlags): RestoreRequest {
   refuseEmptyValues(flags);
   // Whoever names one key means to overwrite it.
   const replaces = flags.replace === true || flags.key !== undefined;
+  const scope = scopeOf(flags);
   return {
     selector: { id: flags.id, clusterId: optionalNumber(flags.sourceCluster, "--source-cluster") },
-    scope: scopeOf(flags),
+    scope,
+    isScopeImplied: scope.kind === "cluster" && flags.wholeCluster !== true,
     onConflict: flags.ifAbsent === true ? "if-absent" : replaces ? "replace" : "refuse",
     allowAuthOff: flags.allowAuthOff,
     ...marginsOf(flags),

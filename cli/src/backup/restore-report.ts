@@ -47,7 +47,7 @@ function keyspaceLine({ name, action, live, load }: KeyspaceStep): string {
   const head = `${action} ${name}${live === undefined ? "" : ` (now ${count(live.keys)} keys)`}`;
   if (load === undefined) return head;
   const { keyCount, leases, auth } = load.contents;
-  const authSummary = `${auth.users.length} users, auth ${auth.isEnabled ? "on" : "off"}`;
+  const authSummary = `${load.keepsAuth ? "keeps its " : ""}${auth.users.length} users, auth ${auth.isEnabled ? "on" : "off"}`;
   return `${head}: ${count(keyCount)} keys, ${count(leases.length)} leases, ${authSummary}, revision ${load.revision}`;
 }
 
@@ -93,7 +93,7 @@ export function planText(plan: RestorePlan, preview: RestorePreview | undefined,
   const { settings, users } = settingsOf(plan);
   const hasKeys = request.scope.kind !== "keyspace";
   const hasCounters = request.scope.kind !== "key";
-  const hasAuth = users.length > 0 || keyspaces.some(({ load }) => load !== undefined);
+  const hasAuth = users.length > 0 || keyspaces.some(({ load }) => load?.authTimeMs !== undefined);
   const sections: Record<string, readonly string[]> = {
     Restore: [`${scopeText(request.scope)}, into cluster ${target.info.clusterId}`],
     Point: [`${timeText(timeMs)} (${durationText(Math.max(0, nowMs - timeMs))} ago) of cluster ${clusterId}`, id],

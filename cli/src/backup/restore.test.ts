@@ -40,6 +40,7 @@ async function restore(
         restore: null,
         restoreEpochs: [5],
       }),
+      keyspaces: { names: async () => [] },
       newRestoreEpoch: async () => 5,
       claimRestore: async () => undefined,
       releaseRestore: async () => undefined,
@@ -111,7 +112,7 @@ describe("rheactl restore", () => {
       );
     const managers = { "@outer": "rheactl", "a/b/@inner": "rheactl", "a/@deleted": "", "b/@other": "rheactl" };
     const records = Object.entries(managers).map(([key, manager]) => [`.rheadata/${key}`, inventory(manager)] as const);
-    const { err } = await restore("--dry-run", "", false, 0, records);
+    const { err } = await restore("--replace --dry-run", "", false, 0, records);
     assert.deepEqual(err.match(/RheaData \w+/g), ["RheaData outer", "RheaData inner"]);
   });
 
@@ -141,9 +142,28 @@ describe("rheactl restore", () => {
     assert.deepEqual(ended, [["", { force: true }]]);
   });
 
-  it("changes nothing in a dry run, even with --yes, and warns that it assumes --replace", async () => {
-    const { code, out, err, keys } = await restore("--dry-run --yes -o json", "", false);
-    assert.match(err, /^\{"warning":.*showing what --replace would do/);
+  it("refuses a dry run as it refuses the command", async () => {
+    for (const scope of ["--prefix a", "--prefix a --strip-prefix", "--prefix b --to-prefix a", "--all"]) {
+      const [dry, real] = [
+        await restore("--dry-run", "", false, 0, [], scope),
+        await restore("--yes", "", false, 0, [], scope),
+      ];
+      assert.match(dry.err, /^error ALREADY_EXISTS/);
+      assert.deepEqual([dry.code, dry.out, dry.err], [real.code, real.out, real.err]);
+    }
+  });
+
+  it("replaces a whole cluster only if that is named", async () => {
+    for (const flag of ["--yes", "--dry-run"]) {
+      const { err, keys } = await restore(flag, "", false, 0, [], "--replace");
+      assert.match(err, /the cluster has data.*--whole-cluster with --replace/);
+      assert.deepEqual(keys, ["a-later"]);
+    }
+    assert.match((await restore("--whole-cluster", "", false)).err, /--whole-cluster.*--prefix/);
+  });
+
+  it("changes nothing in a dry run, even with --yes", async () => {
+    const { code, out, keys } = await restore("--replace --dry-run --yes -o json", "", false);
     const { examples } = JSON.parse(out) as { examples: unknown };
     assert.deepEqual([code, keys, examples], [0, ["a-later"], { added: ["a"], changed: [], deleted: ["a-later"] }]);
   });

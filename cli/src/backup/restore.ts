@@ -74,11 +74,6 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
     sleep: (ms) => cli.sleep(ms),
     startPhase: (label, unit) => progressBar(context, progress, label, unit === "bytes" ? bytesText : String),
   };
-  let { onConflict } = request;
-  if (flags.dryRun === true && onConflict === "refuse" && target.conflict !== undefined) {
-    progress.warn(`showing what --replace would do, because ${target.conflict}`);
-    onConflict = "replace";
-  }
   try {
     const selector = { ...request.selector, atMs, clusterName: clusterNameOf(cli) };
     if (bootstrap !== undefined) {
@@ -97,7 +92,7 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
       }
     }
     const managed = await managedKeysWarnings(dependencies, scope);
-    const planned = await planRestore(dependencies, { ...request, selector, onConflict }, target);
+    const planned = await planRestore(dependencies, { ...request, selector }, target);
     const plan = { ...planned, warnings: [...planned.warnings, ...managed] };
     await showAndApply({ context, flags, progress, dependencies }, plan).finally(() => plan.source.close());
   } catch (error) {

@@ -19,16 +19,18 @@ export interface BackupSource {
 export async function openSource(context: CommandContext, signal: AbortSignal): Promise<BackupSource> {
   const { tls, dial } = await context.target();
   const admin = await context.admin();
+  let last: ClusterMetadata | undefined;
   return {
     cuts: cutSource({ admin, env: { ...RUNTIME, net: grpcNet({ tls, dial }) } }),
     async readMetadata() {
       const { config, featureLevel, restore } = await admin.clusterInfo({ signal });
-      if (restore?.backup === STANDBY_GATE) return undefined; // PD issues no timestamp, so points keep the last answer
+      // PD issues no timestamp, so points keep the last one.
+      if (restore?.backup === STANDBY_GATE) return last && { ...last, config: config ?? {} };
       if (restore !== null)
         throw new RheaError("OPERATION_REFUSED", "the cluster is being restored: back it up once that has finished");
       const timeMs = Math.floor(nodeClock.wallMs());
       const timestamp = await (await context.client()).getTimestamp({ signal });
-      return { timeMs, featureLevel, config: config ?? {}, timestamp: String(timestamp) };
+      return (last = { timeMs, featureLevel, config: config ?? {}, timestamp: String(timestamp) });
     },
   };
 }

@@ -88,7 +88,7 @@ export function restoredCondition(
     return condition(
       "False",
       "RestoreIncomplete",
-      "the cluster opened before its restore finished, so data may be missing: run rheactl restore --replace, or remove spec.restoreFrom to accept the data",
+      "the cluster opened before its restore finished, so data may be missing: run rheactl restore --whole-cluster --replace, or remove spec.restoreFrom to accept the data",
     );
   if (gate === "manual")
     return condition(

@@ -423,10 +423,11 @@ describe("a restore", function () {
       const selector = { id: (await backup()).id };
       await deleteKeyspace("a");
       await createKeyspace(kv, "a", { hasAuth: true });
-      const refusal = { code: "OPERATION_REFUSED", message: /on now.*--allow-auth-off/ };
-      await assert.rejects(restore(REPLACE_A), refusal);
-      await assert.rejects(restore({ onConflict: "replace" }), refusal);
+      await restore(REPLACE_A);
+      await restore({ onConflict: "replace" });
       assert.equal(await hasAuth(), true);
+      await deleteKeyspace("a");
+      await createKeyspace(kv, "a", { hasAuth: true });
       await backup();
       await deleteKeyspace("a");
       await assert.rejects(restore({ ...REPLACE_A, selector }), /on at the newest point/);
@@ -446,8 +447,9 @@ describe("a restore", function () {
       await createKeyspace(kv, "a", { hasAuth: true });
       await kv.raiseCounters({ revision: 1e13, keyspaceMargin: 1e13 });
       const last = await backup();
-      await assert.rejects(restore({ ...request, allowAuthOff: true }, dyingAt(restorer, "load")), /killed/);
-      await assert.rejects(restore(request), /has authentication on now/);
+      await assert.rejects(restore(request, dyingAt(restorer, "load")), /killed/);
+      await restore(request);
+      assert.equal((await kv.admin.keyspaces.describeWithAuth("a"))?.auth?.users.length, 1);
       await deleteKeyspace("a");
       await backup();
       await assert.rejects(restore(REPLACE_A), {

@@ -169,8 +169,7 @@ class Model {
     const { id, value } = cluster.random.pick(this.#points);
     const target = await inspectTarget(dependencies.client, SCOPE);
     const planning = planRestore(dependencies, { selector: { id }, scope: SCOPE, onConflict: "replace" }, target);
-    if (this.#phase !== "deleted" && this.#rights.hasAuth && !this.#archivedRights.hasAuth)
-      return assert.rejects(planning, /turns it OFF/);
+    const rights = this.#phase === "deleted" ? this.#archivedRights : this.#rights;
     const failure = await applyRestore({ ...dependencies, client }, await planning).then(
       () => undefined,
       (error: unknown) => RheaError.from(error),
@@ -178,9 +177,9 @@ class Model {
     if (failure !== undefined && failure.code !== "CANCELLED") throw failure;
     const live = await this.#describe();
     if (failure !== undefined && live?.state === KeyspaceState.KEYSPACE_LOADING)
-      [this.#phase, this.#rights] = ["closed", this.#archivedRights];
+      [this.#phase, this.#rights] = ["closed", rights];
     else if (failure === undefined || (live !== undefined && live.keys > 0 && live.id !== target.keyspaces[0]?.id)) {
-      [this.#phase, this.#rights, this.#value] = ["serving", this.#archivedRights, value];
+      [this.#phase, this.#rights, this.#value] = ["serving", rights, value];
       await this.#checkRestored();
     }
   }
@@ -274,6 +273,6 @@ describe("a keyspace that is rolled back again and again", function () {
     [3, "@slow"],
     [30, "@long"],
   ] as const)
-    it(`is never empty, keeps its last archived users, and never lowers its revision, in ${numRuns} sequences ${tag}`, async () =>
+    it(`is never empty, keeps its newest users, and never lowers its revision, in ${numRuns} sequences ${tag}`, async () =>
       await fc.assert(fc.property(fc.nat(), runSequence), { numRuns, endOnFailure: true }));
 });

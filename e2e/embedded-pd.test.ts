@@ -10,7 +10,7 @@ import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { blocksOf, prepareFolder } from "./harness/page.js";
-import { killAll, launch, PROGRAMS, run, until, rheactlOutput, type Running } from "./harness/process.js";
+import { killAll, launch, PROGRAMS, until, rheactlOutput, type Running } from "./harness/process.js";
 import { CLUSTER_ID, PD, TlsCluster, untilReplicated } from "./harness/tls-cluster.js";
 
 const WAIT_MS = 60_000;
@@ -77,7 +77,7 @@ describe("an embedded node under PD", function () {
   it("runs as the README says, and lets the process end when it is closed", async () => {
     assert.deepEqual(
       BLOCKS.map(({ file }) => file),
-      ["start-pd.sh", "app.mjs", "handlers.mjs", "move.mjs"],
+      ["start-pd.sh", "app.mjs", "handlers.mjs"],
     );
     const inFolder = prepareFolder(at());
     // The shell prints PD's arguments, so that the test owns the process.
@@ -167,14 +167,13 @@ describe("an embedded node under PD", function () {
     assert.deepEqual(["db-0", "db-1"].map(files), before);
 
     const [from, to] = [await start(0, FAKE), await start(1)];
-    writeFileSync(at("move.mjs"), prepareFolder(at()) + codeOf("move.mjs"));
-    assert.deepEqual(await run(at("move.mjs"), [from.address!, to.address!], { timeoutMs: WAIT_MS }), {
-      code: 0,
-      out: "",
-      err: "",
-    });
+    for (const [{ address = "" }, command] of [
+      [from, "export"],
+      [to, "import"],
+    ] as const)
+      await rheactlOutput(["--stores", address, command, at("backup.jsonl")], { timeoutMs: WAIT_MS });
     const moved = (await to.scan()).map(({ value, ttlMs }) => [String(value), ttlMs !== undefined]);
-    assert.deepEqual([moved.join(" "), await to.getLatestSequence("n")], ["1,false 2,true", 7]);
+    assert.deepEqual([moved.join(" "), (await to.getLatestSequence("n")) > 7], ["1,false 2,true", true]);
   });
 
   it("replaces a lost disk under the same name and address, and restarts while PD is down @long", async () => {

@@ -32,7 +32,10 @@ describe("rheactl export and import", function () {
     await kv.put("0", "expires", { ttlMs: HOUR_MS });
     await Promise.all(sequences.map(({ key, next }) => kv.getSequence(key, next)));
     assert.deepEqual(await Array.fromAsync(kv.sequences({ prefix: "n/21" })), sequences.slice(1_101, 1_201));
-    assert.equal(await rheactl("export", "--prefix", "a"), '{"key":"a","value":""}\n{"sequence":"a","next":3}\n');
+    assert.equal(
+      await rheactl("export", "--prefix", "a", "--no-counters"),
+      '{"key":"a","value":""}\n{"sequence":"a","next":3}\n',
+    );
 
     const file = join(cluster.folder, "export.jsonl");
     for (const encoding of [[], ["--base64"]]) {

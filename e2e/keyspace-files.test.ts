@@ -87,7 +87,7 @@ describe("moving between etcd and a keyspace", function () {
     for (const past of [0, revision + 1_000, revision + 1_001])
       assert.deepEqual(await contentOf(back, past), await contentOf(url, past));
     assert.match(await etcdctl(back, `lease timetolive ${lease} --keys`), /TTL\(600s\).*\[leased\]/);
-    assert.match(await keyspace(`restore b ${at("out.db")}`), /serves 241 keys/);
+    assert.match(await keyspace(`restore b ${at("out.db")} --keep-revision`), /serves 241 keys/);
     const restored = await urlOf("b");
     assert.deepEqual((await contentOf(restored, revision + 1_000)).kvs, kvs);
     await assert.rejects(contentOf(restored, revision), /has been compacted/);

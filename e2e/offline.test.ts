@@ -202,7 +202,11 @@ describe("rheactl offline log", function () {
       const list = await rheactl("offline", "data", "list", dataDir);
       assert.match(list.out, /^region +3 +3 +4 +1\.1 /m, list.err);
       const { out, err } = await rheactl("offline", "data", "export", dataDir, "region", "3");
-      assert.equal(out, '{"key":"a","value":"1"}\n{"key":"b","valueBase64":"/w=="}\n{"sequence":"s","next":3}\n');
+      assert.match(out, /^\{"key":"a","value":"1","counters":\{"time":"20.*"revision":[1-9]/);
+      assert.equal(
+        out.replace(/,"counters":.*?\}/, ""),
+        '{"key":"a","value":"1"}\n{"key":"b","valueBase64":"/w=="}\n{"sequence":"s","next":3}\n',
+      );
       assert.equal(err, "");
       assert.equal((await rheactl("offline", "data", "export", dataDir, "kept", "3")).code, 1);
       assert.deepEqual(contents(join(dataDir, "data", engine)), before);
@@ -217,8 +221,10 @@ describe("rheactl offline log", function () {
       await killed.append([{ kind: "entries", groupId: 3, entries: [entry] }]);
       await killed.close();
       const again = await rheactl("offline", "data", "export", dataDir, "region", "3");
-      assert.equal(again.out, out);
-      assert.match(again.err, /newest writes may be missing/);
+      assert.deepEqual([again.code, again.out], [1, out]);
+      assert.match(again.err, /OPERATION_REFUSED.*may lack acknowledged writes: the data ends at entry/);
+      const logless = await rheactl("offline", "data", "export", dataDir, "region", "3", "--log-dir", at("absent"));
+      assert.match(logless.err, /OPERATION_REFUSED.*may lack acknowledged writes: there is no log/);
       if (engine !== "leveldb") return;
       const kv = await openLevelKv({ directory: join(dataDir, "data", engine) });
       await kv.clearRange("Lm", "Lm\0\0\0\0\0\0\0\x02");

@@ -66,7 +66,16 @@ export async function keyspace(folder: string, mb: number): Promise<void> {
   const label = `keyspace, ${mb} MB`;
   const backup = await withCluster(async ({ cluster, pids }) => {
     const { pd } = cluster.status();
-    const load = rheactl(pd, "keyspace", "restore", DEFAULT_KEYSPACE, snapshot, "--quota", `${QUOTA_GIB}Gi`);
+    const load = rheactl(
+      pd,
+      "keyspace",
+      "restore",
+      DEFAULT_KEYSPACE,
+      snapshot,
+      "--keep-revision",
+      "--quota",
+      `${QUOTA_GIB}Gi`,
+    );
     await timeCommand(`${label}: loading etcd's snapshot`, load, pids);
     const command = rheactl(pd, "backup", "run", "--once", "--to", repository);
     return timeCommand(`${label}: backup run --once`, command, pids, MEMORY_GOAL_MIB);

@@ -40,7 +40,7 @@ async function measureSize(folder: string, mb: number): Promise<Seconds> {
     await rm(file);
     const backup = rheactl(pd, "backup", "run", "--once", "--to", repository);
     seconds.backup = await timeCommand(`${mb} MB: backup run --once`, backup, pids, MEMORY_GOAL_MIB);
-    seconds.export = await timeCommand(`${mb} MB: export`, rheactl(pd, "export", file), pids);
+    seconds.export = await timeCommand(`${mb} MB: export`, rheactl(pd, "export", file, "--no-counters"), pids);
     const { size } = await stat(file);
     if (size !== bytes) throw new Error(`the export has ${size} bytes, but ${bytes} were imported`);
     await rm(file);

@@ -8,6 +8,8 @@ Each line is one JSON object:
   {"key":"b","value":"2","ttlMs":60000}       expires 60 s after the import
   {"keyBase64":"/w==","valueBase64":"AA=="}   bytes that are not UTF-8
   {"sequence":"ids","next":150}               a sequence (or sequenceBase64)
+An export's first line also has "counters". With it, an import into another
+cluster makes versions, fencing tokens and sequences jump ahead, as a restore does.
 `;
 
 const IMPORT_HELP = `${FORMAT_HELP}
@@ -30,6 +32,7 @@ export function addImportExportCommands(program: Command, run: Runner): void {
     .option("--concurrency <n>", "concurrent writes of up to 1,024 keys each, default 256")
     .option("--base64", "the fields key, value and sequence are given in base64; implies --no-detect")
     .option("--no-detect", "do not recognize and decode Consul's and etcd's exports")
+    .option("--no-counters", "do not jump ahead of an export's counters, because its source has issued none since")
     .addHelpText("after", IMPORT_HELP)
     .action(run(lazy(async () => (await import("./import-export/import.js")).importLines)));
   program
@@ -40,6 +43,7 @@ export function addImportExportCommands(program: Command, run: Runner): void {
     .option("--end <key>", "up to here (exclusive)")
     .option("--base64", "write all keys and values in base64; default: only those that are not UTF-8")
     .option("--no-sequences", "leave sequences out")
+    .option("--no-counters", "leave the field counters out, so that equal data gives equal files")
     .option("--no-consistent", "read each page as it is then, instead of all keys at one instant")
     .addHelpText("after", EXPORT_HELP)
     .action(run(lazy(async () => (await import("./import-export/export.js")).exportLines)));

@@ -1,7 +1,7 @@
 /**
  * The commands under `rheactl keyspace` and their options. Their code is in `keyspaces/`, and is loaded when one runs.
  */
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { lazy, type Runner } from "./commands/context.js";
 
 /** These flags must have no commander defaults, which `set` and a resumed import would write over current settings. */
@@ -33,10 +33,9 @@ function withAuth(command: Command): Command {
     .option("--without-auth", "copy no users or roles and leave auth off: every client has full access");
 }
 
-/** `import --follow` recognizes an absent `--bump-revision` by its default, the string "1". */
 function withLoading(command: Command): Command {
   return withAuth(withSettings(command))
-    .option("--bump-revision <n>", "begin this far above the source's revision; above 1, no history is kept", "1")
+    .option("--bump-revision <n>", "begin this far above the source's revision; above 1, no history is kept")
     .option("--without-history", "copy only the current keys, so watchers must list again");
 }
 
@@ -78,6 +77,19 @@ export function addKeyspaceCommands(program: Command, run: Runner): void {
     .action(run(lazy(async () => (await import("./keyspaces/proxy.js")).proxy)));
   withLoading(keyspace.command("restore <name> <file>"))
     .description("create a keyspace from a file of etcdctl snapshot save")
+    .addOption(
+      new Option(
+        "--keep-revision",
+        "the source took no writes after the snapshot: continue its revisions, so that watches resume",
+      ).conflicts("bumpRevision"),
+    )
+    .addOption(
+      new Option(
+        "--replace",
+        "roll back the keyspace of this name, which keeps its users and settings; asks first",
+      ).conflicts(["keepRevision", "passwordsFile", "withoutAuth"]),
+    )
+    .option("--yes", "do not ask for confirmation")
     .action(run(lazy(async () => (await import("./keyspaces/restore.js")).restore)));
   withSource(withLoading(keyspace.command("import <name>")))
     .description("create a keyspace from a running etcd; stop its writers first, or use --follow")

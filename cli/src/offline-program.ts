@@ -33,8 +33,9 @@ export function addOfflineCommands(program: Command, cli: CliEnvironment): void 
     .command("export <dir> <kind> <id>")
     .description("print one region's data as JSON lines for import; KIND (region or kept) and ID are as shown by list")
     .option("--snapshot <file>", "for an etcd keyspace: write a snapshot file for keyspace restore instead")
-    .action(async (dir: string, kind: string, id: string, options: { snapshot?: string }) =>
-      (await commands()).dataExport(context(), dir, kind, wholeNumber(id, "ID"), options.snapshot),
+    .option("--log-dir <dir>", WHERE)
+    .action(async (dir: string, kind: string, id: string, options: object) =>
+      (await commands()).dataExport(context(), dir, kind, wholeNumber(id, "ID"), options),
     );
   data
     .command("verify <dir>")

@@ -21,7 +21,7 @@ async function passesOf(line: string, failure?: "SNAPSHOT_EXPIRED", cwd = ".") {
 describe("the entries of scan and export", () => {
   const inFolder = folderPerTest();
 
-  for (const line of ["scan", "export --no-sequences"]) {
+  for (const line of ["scan", "export --no-sequences --no-counters"]) {
     it(`are of one instant, unless the user opts out  (${line})`, async () => {
       assert.deepEqual(await passesOf(line), [0, [true]]);
       assert.deepEqual(await passesOf(`${line} --no-consistent`), [0, [false]]);
@@ -29,8 +29,11 @@ describe("the entries of scan and export", () => {
   }
 
   it("start again in a file when the snapshot is lost, and fail on standard output", async () => {
-    assert.deepEqual(await passesOf("export out --no-sequences", "SNAPSHOT_EXPIRED", inFolder()), [0, [true, true]]);
+    assert.deepEqual(await passesOf("export out --no-sequences --no-counters", "SNAPSHOT_EXPIRED", inFolder()), [
+      0,
+      [true, true],
+    ]);
     assert.deepEqual(JSON.parse(readFileSync(inFolder("out"), "utf8")), { key: "a", value: "2" });
-    assert.deepEqual(await passesOf("export --no-sequences", "SNAPSHOT_EXPIRED"), [10, [true]]);
+    assert.deepEqual(await passesOf("export --no-sequences --no-counters", "SNAPSHOT_EXPIRED"), [10, [true]]);
   });
 });

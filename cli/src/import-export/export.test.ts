@@ -10,7 +10,7 @@ import { fakeClient } from "../testing/fake-client.js";
 describe("rheactl export", () => {
   const inFolder = folderPerTest();
   let client: RheaClient;
-  const run = (line: string) => rheactl(line, { cwd: inFolder(), connect: async () => client });
+  const run = (line: string) => rheactl(`${line} --no-counters`, { cwd: inFolder(), connect: async () => client });
   const saved = () => readdirSync(inFolder()).map((name) => [name, readFileSync(inFolder(name), "utf8")]);
 
   beforeEach(() => {

@@ -1,12 +1,13 @@
 /** `export`: streams the keys and sequences of a running cluster as JSON lines that `import` reads. */
 import { resolve } from "node:path";
-import { RheaError } from "@rhea/common";
+import { RheaError, toLatin1 } from "@rhea/common";
 import type { RheaClient, SequencesOptions } from "@rhea/client";
 import { interruptible, printText, type CommandContext } from "../commands/context.js";
 import { rangeOf, type BytesOptions, type RangeOptions } from "../commands/data.js";
 import { scanEntries } from "../commands/scan-entries.js";
 import { warn } from "../diagnostics.js";
 import { jsonBytes, write, writeLines } from "../output.js";
+import { readCounters } from "./counters.js";
 import { withOutputFile } from "./output-file.js";
 import { startExportProgress } from "./replica-rows.js";
 
@@ -15,6 +16,7 @@ const MAX_ATTEMPTS = 5;
 interface ExportOptions extends RangeOptions, BytesOptions {
   readonly sequences: boolean;
   readonly consistent: boolean;
+  readonly counters: boolean;
 }
 
 interface Counts {
@@ -72,17 +74,23 @@ async function* readRecords(
 ): AsyncGenerator<object> {
   const field = (name: string, bytes: Buffer): object =>
     options.base64 === true ? { [`${name}Base64`]: bytes.toString("base64") } : jsonBytes(name, bytes, false);
+  const bound = (key: SequencesOptions["start"] = ""): string => toLatin1(Buffer.from(key));
+  const bounds = { start: bound(range.start), end: bound(range.end) };
+  // Part of the first record, so that every line stays a key or a sequence.
+  let counters = options.counters ? await readCounters(client, bounds, Date.now()) : undefined;
   counts.keys = 0;
   for await (const { key, value, ttlMs } of scanEntries(client, {
     ...range,
     consistent: options.consistent,
   })) {
     counts.keys++;
-    yield { ...field("key", key), ...field("value", value), ttlMs };
+    yield { ...field("key", key), ...field("value", value), ttlMs, counters };
+    counters = undefined;
   }
   if (!options.sequences) return;
   for await (const { key, next } of client.sequences(range)) {
     counts.sequences++;
-    yield { ...field("sequence", key), next };
+    yield { ...field("sequence", key), next, counters };
+    counters = undefined;
   }
 }

@@ -7,6 +7,7 @@ import { bulkTimeoutMs, optionalNumber, printText, type CommandContext } from ".
 import type { BytesOptions } from "../commands/data.js";
 import { withDiskSpaceWarnings } from "../commands/disk-space.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
+import { raiseCounters, type ExportedCounters } from "./counters.js";
 import { ForeignExports, type NumberedLine } from "./foreign-exports.js";
 import { readLines, type Line } from "./lines.js";
 import { parseRecord, quoteName } from "./record.js";
@@ -22,6 +23,8 @@ interface ImportOptions extends BytesOptions {
   readonly ifAbsent?: boolean;
   /** Whether to recognize Consul's and etcd's exports; default true. */
   readonly detect?: boolean;
+  /** Whether an export's `counters` make the counters jump ahead; default true. */
+  readonly counters?: boolean;
 }
 
 interface Input {
@@ -98,7 +101,10 @@ export async function importLines(
     const isBase64 = options.base64 === true;
     const warn = (line: number, message: string) => report.progress.warn(`line ${line}: ${message}`, { line });
     const foreign = isBase64 || options.detect === false ? undefined : new ForeignExports(warn);
-    const written = queueLines(numberLines(chunks, foreign), queue, report, isBase64).finally(() => queue.drain());
+    const onCounters = async (counters: ExportedCounters) =>
+      options.counters === false ? 0 : raiseCounters(client, counters, Date.now(), (why) => report.progress.warn(why));
+    const lines = numberLines(chunks, foreign);
+    const written = queueLines(lines, queue, report, { isBase64, onCounters }).finally(() => queue.drain());
     await withDiskSpaceWarnings(client.admin, report.progress, written);
   } finally {
     report.progress.clear();
@@ -142,8 +148,9 @@ async function queueLines(
   chunks: AsyncIterable<readonly NumberedLine[]>,
   queue: WriteQueue,
   report: ImportReport,
-  isBase64: boolean,
+  { isBase64, onCounters }: { isBase64: boolean; onCounters: (counters: ExportedCounters) => Promise<number> },
 ): Promise<void> {
+  let sequenceMargin = 0;
   for await (const lines of chunks) {
     for (const [lineNumber, line] of lines) {
       if (report.hasTimedOut) {
@@ -154,9 +161,15 @@ async function queueLines(
       try {
         if (typeof line !== "string") throw line;
         if (line.trim() === "") continue;
-        const { record, ignored } = parseRecord(line, isBase64);
+        const { record, ignored, counters } = parseRecord(line, isBase64);
         for (const field of ignored) report.ignoreField(lineNumber, field);
-        await queue.add(record, lineNumber);
+        if (counters !== undefined) sequenceMargin = Math.max(sequenceMargin, await onCounters(counters));
+        if (record.kind === "key") await queue.add(record, lineNumber);
+        else
+          await queue.add(
+            { ...record, next: Math.min(record.next + sequenceMargin, Number.MAX_SAFE_INTEGER) },
+            lineNumber,
+          );
       } catch (thrown) {
         report.fail(lineNumber, RheaError.from(thrown));
       }

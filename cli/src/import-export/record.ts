@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 import { decodeBase64 } from "../commands/context.js";
+import { parseCounters, type ExportedCounters } from "./counters.js";
 
 export type ImportRecord =
   | { readonly kind: "key"; readonly key: Buffer; readonly value: Buffer; readonly ttlMs: number | undefined }
@@ -14,8 +15,8 @@ const BASE64_NAMES = { key: "keyBase64", value: "valueBase64", sequence: "sequen
 type BytesName = keyof typeof BASE64_NAMES;
 
 const KNOWN_FIELDS: Readonly<Record<ImportRecord["kind"], readonly string[]>> = {
-  key: ["key", "keyBase64", "value", "valueBase64", "ttlMs"],
-  sequence: ["sequence", "sequenceBase64", "next"],
+  key: ["key", "keyBase64", "value", "valueBase64", "ttlMs", "counters"],
+  sequence: ["sequence", "sequenceBase64", "next", "counters"],
 };
 /**
  * Matches the letters of names such as `ttl`, `ttl_ms` and `expiresAt`. Ignoring such a field would store the key
@@ -31,11 +32,14 @@ const invalid = (message: string): RheaError => new RheaError("INVALID_ARGUMENT"
 export const quoteName = (name: string): string => JSON.stringify(name.slice(0, 60));
 
 /**
- * Returns the record and the names of the fields that it ignores.
+ * Returns the record, the names of the fields that it ignores, and the counters that an export's first line has.
  * @param isBase64 whether `key`, `value` and `sequence` hold base64
  * @throws RheaError INVALID_ARGUMENT, VALUE_TOO_LARGE
  */
-export function parseRecord(line: string, isBase64: boolean): { record: ImportRecord; ignored: readonly string[] } {
+export function parseRecord(
+  line: string,
+  isBase64: boolean,
+): { record: ImportRecord; ignored: readonly string[]; counters?: ExportedCounters } {
   const fields = parseObject(line);
   const has = (name: BytesName): boolean => isGiven(fields[name]) || isGiven(fields[BASE64_NAMES[name]]);
   const hasNext = isGiven(fields["next"]);
@@ -44,7 +48,9 @@ export function parseRecord(line: string, isBase64: boolean): { record: ImportRe
     throw invalid('it mixes "key" or "value" with "sequence" or "next": use one line for each');
   const known = KNOWN_FIELDS[isSequence ? "sequence" : "key"];
   const ignored = Object.keys(fields).filter((name) => !known.includes(name));
-  return { record: isSequence ? sequenceRecord(fields, isBase64) : keyRecord(fields, ignored, isBase64), ignored };
+  const record = isSequence ? sequenceRecord(fields, isBase64) : keyRecord(fields, ignored, isBase64);
+  if (!isGiven(fields["counters"])) return { record, ignored };
+  return { record, ignored, counters: parseCounters(fields["counters"]) };
 }
 
 /** Tools that convert tables write null for an empty cell. */

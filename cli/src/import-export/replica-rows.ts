@@ -6,6 +6,7 @@ import { RheaError, bytesText, keyText } from "@rhea/common";
 import { keyspaceAt, type KeptRow } from "@rhea/client";
 import { startProgress, type Progress, type Reporting } from "../diagnostics.js";
 import { jsonBytes, renderRecord, write } from "../output.js";
+import type { ExportedCounters } from "./counters.js";
 
 /** Shows no progress while rows are printed on a terminal, where they would run into the progress line. */
 export function startExportProgress(context: Reporting, isStdout: boolean): Progress {
@@ -27,8 +28,13 @@ export function refuseKeyspace(replica: string, start: string, end: string): voi
   );
 }
 
-/** Writes rows as JSON lines (or YAML, where asked for), and then says what was damaged. */
-export async function exportRows(context: Reporting, slices: AsyncIterable<readonly KeptRow[]>): Promise<void> {
+/** Writes rows as JSON lines (or YAML, where asked for), the first with `counters`, and then says what was damaged. */
+export async function exportRows(
+  context: Reporting,
+  slices: AsyncIterable<readonly KeptRow[]>,
+  counters?: ExportedCounters,
+): Promise<void> {
+  let first = counters && { counters };
   const damaged: string[] = [];
   const progress = startExportProgress(context, true);
   let [count, bytes] = [0, 0];
@@ -36,8 +42,13 @@ export async function exportRows(context: Reporting, slices: AsyncIterable<reado
     for await (const rows of slices) {
       const lines = rows.flatMap((row) => {
         const line = lineOf(row);
-        if (line === undefined) damaged.push(keyText(row.key));
-        return line === undefined ? [] : [`${renderRecord(context.output, line)}\n`];
+        if (line === undefined) {
+          damaged.push(keyText(row.key));
+          return [];
+        }
+        const text = renderRecord(context.output, { ...line, ...first });
+        first = undefined;
+        return [`${text}\n`];
       });
       await write(context.cli.stdout, lines.join(""));
       count += lines.length;

@@ -38,7 +38,7 @@ export async function importKeyspace(context: CommandContext, name: string, opti
 
 function checkFollowFlags({ force, withoutHistory, bumpRevision, withoutAuth, passwordsFile }: ImportOptions): void {
   const invalid = (why: string) => new RheaError("INVALID_ARGUMENT", `--follow ${why}`);
-  if (force === true || withoutHistory === true || bumpRevision !== "1")
+  if (force === true || withoutHistory === true || (bumpRevision ?? "1") !== "1")
     throw invalid("keeps every write and revision, so it takes no --force, --without-history or --bump-revision");
   if (withoutAuth === true || passwordsFile !== undefined)
     throw invalid("leaves users and roles to rheactl keyspace cutover: pass --without-auth or --passwords-file there");

@@ -7,12 +7,19 @@ import { withDiskSpaceWarnings } from "../commands/disk-space.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { authToLoad, readPasswords, type AuthOptions } from "./load-auth.js";
 import { recordOf, warnIfInaccessible } from "./manage.js";
+import { isReplaceable, replaceKeyspace, settingsOver } from "./replace.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 
 export interface LoadOptions extends SettingsOptions, AuthOptions {
-  readonly bumpRevision: string;
+  /** Default 1. */
+  readonly bumpRevision?: string;
+  readonly minRevision?: number;
+  readonly replace?: boolean;
+  readonly yes?: boolean;
   readonly withoutHistory?: boolean;
 }
+
+const NO_AUTH = { auth: undefined, warning: undefined };
 
 /** `openSource` is called once the flags are known to be good and the name to be free. */
 export async function runLoad(
@@ -21,27 +28,46 @@ export async function runLoad(
   options: LoadOptions,
   openSource: (progress: Progress) => Promise<LoadSource>,
 ): Promise<void> {
-  const settings = settingsOf(context.cli.cwd, name, options);
-  const bumpRevision = numberWithin(options.bumpRevision, "--bump-revision", 1, KEYSPACE_LOAD_LIMITS.revision);
+  const given = settingsOf(context.cli.cwd, name, options);
+  const bumpRevision = numberWithin(options.bumpRevision ?? "1", "--bump-revision", 1, KEYSPACE_LOAD_LIMITS.revision);
   const passwords = readPasswords(context.cli.cwd, options);
   const admin = await context.admin();
   const { keyspaces } = admin;
-  requireNameUnused(await keyspaces.describe(name));
+  const found = await keyspaces.describe(name);
+  const live = options.replace === true && found !== undefined && isReplaceable(found) ? found : undefined;
+  if (live === undefined) requireNameUnused(found);
+  const settings = live === undefined ? given : settingsOver(live, given);
   const progress = startProgress(context);
   const { info, ...counts } = await openSource(progress)
     .then(async (source) => {
-      const { auth, warning } = await authToLoad(name, source.auth, passwords, options);
+      // A keyspace with authentication off keeps that too, which must not go unnoticed.
+      if (live?.isAuthEnabled === false && source.auth?.isEnabled === true)
+        progress.warn(`the snapshot has authentication on, but keyspace ${name} has it off, and it stays off`);
+      const { auth, warning } = live ? NO_AUTH : await authToLoad(name, source.auth, passwords, options);
       if (warning !== undefined) progress.warn(warning);
-      const wanted = options.withoutHistory === true || bumpRevision > 1 ? undefined : source.history;
-      const misfit = await checkSource(context, progress, { name, settings }, { ...source, auth, history: wanted });
+      const wanted = options.withoutHistory === true || bumpRevision > 1 || live ? undefined : source.history;
+      const misfit = await checkSource(
+        context,
+        progress,
+        { name, settings, live },
+        { ...source, auth, history: wanted },
+      );
       const problem = wanted && misfit;
       if (problem !== undefined) progress.warn(`the history is left out, so watchers must list again: ${problem}`);
       const history = problem === undefined ? wanted : undefined;
       const update = progressBar(context, progress, "loading keys");
       const onProgress = ({ keys }: { readonly keys: number }) =>
         update(keys, history?.versionCount ?? source.keyCount);
+      progress.clear();
+      const replacing = live && (await replaceKeyspace(context, live, { settings, yes: options.yes === true }));
+      const { minRevision } = options;
       const loaded = interruptible(context.cli, ({ signal }) =>
-        loadKeyspace(keyspaces, name, { ...source, auth, history }, { settings, bumpRevision, signal, onProgress }),
+        loadKeyspace(
+          keyspaces,
+          name,
+          { ...source, auth, history },
+          { settings, bumpRevision, minRevision, replacing, signal, onProgress },
+        ),
       );
       return withDiskSpaceWarnings(admin, progress, loaded);
     })
@@ -62,11 +88,19 @@ export async function runLoad(
 export async function checkSource(
   context: CommandContext,
   progress: Progress,
-  { name, settings }: { readonly name: string; readonly settings: KeyspaceSettingsInit },
+  {
+    name,
+    settings,
+    live,
+  }: { readonly name: string; readonly settings: KeyspaceSettingsInit; readonly live?: KeyspaceInfo | undefined },
   source: Omit<LoadSource, "finish">,
 ): Promise<string | undefined> {
   progress.clear();
-  const planned = toBytes(KeyspaceInfo, { name, settings, isAuthEnabled: source.auth?.isEnabled });
+  const planned = toBytes(KeyspaceInfo, {
+    name,
+    settings,
+    isAuthEnabled: live?.isAuthEnabled ?? source.auth?.isEnabled,
+  });
   await warnIfInaccessible(context, KeyspaceInfo.decode(planned));
   const showChecked = progressBar(context, progress, "checking keys");
   return checkFit(source, {
@@ -85,6 +119,6 @@ export function requireNameUnused(info: KeyspaceInfo | undefined): void {
       ? `is loading: unless another run is at work, start again after rheactl keyspace delete ${name}`
       : state === KeyspaceState.KEYSPACE_DELETING
         ? "is still being deleted: retry in a moment"
-        : "exists, and was not changed: choose another name, or delete it first";
+        : "exists, and was not changed: choose another name, delete it first, or roll it back with keyspace restore --replace";
   throw new RheaError("ALREADY_EXISTS", `keyspace ${name} ${advice}`);
 }

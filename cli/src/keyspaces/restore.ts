@@ -3,10 +3,15 @@ import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
 import { resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { readSnapshot } from "@rhea/etcd/files";
+import { clockRevision, defaultMargins } from "@rhea/proto";
 import type { CommandContext } from "../commands/context.js";
 import { runLoad, type LoadOptions } from "./load.js";
 
-export async function restore(context: CommandContext, name: string, file: string, options: LoadOptions) {
+interface RestoreOptions extends LoadOptions {
+  readonly keepRevision?: boolean;
+}
+
+export async function restore(context: CommandContext, name: string, file: string, flags: RestoreOptions) {
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `${file}: ${why}`);
   const onDisk = <T>(call: () => T): T => {
     try {
@@ -26,6 +31,13 @@ export async function restore(context: CommandContext, name: string, file: strin
   try {
     const before = fstatSync(fd);
     if (!before.isFile()) throw refuse("it is no plain file: give a snapshot, or a stopped member's member/snap/db");
+    const nowMs = Date.now();
+    // A copy of the file may be much younger than its data, so the clock gives a lower bound too.
+    const margin = {
+      bumpRevision: String(defaultMargins(nowMs - before.mtimeMs).revision),
+      minRevision: clockRevision(nowMs),
+    };
+    const options = flags.keepRevision === true || flags.bumpRevision !== undefined ? flags : { ...flags, ...margin };
     await runLoad(context, name, options, async (progress) => {
       progress.show(`checking ${file}`);
       const snapshot = readSnapshot({ name: file, size: before.size, read });

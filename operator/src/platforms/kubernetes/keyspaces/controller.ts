@@ -1,6 +1,7 @@
 /** The informer and the workers of RheaKeyspaces, beside the controller of clusters and on its caches. */
 import { clusterNamespaceOf } from "../../../api/index.js";
 import { RESOURCES, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
+import { WorkQueue, createController } from "../../../runtime/index.js";
 import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "../controller.js";
 import { CLUSTERS, type RheaClusterObject } from "../deps.js";
@@ -8,13 +9,18 @@ import { waitUntilListable } from "../startup/wait-until-listable.js";
 import { watchKind } from "../startup/with-kind.js";
 import { Turns } from "./allowance.js";
 import { Connections } from "./connections.js";
-import { KEYSPACES } from "./observed.js";
-import { reconcileKeyspace, type ClusterSource } from "./reconcile.js";
+import { KEYSPACES, type RheaKeyspaceObject } from "./observed.js";
+import { revokeOrphans } from "./orphans.js";
+import { reconcileKeyspace, type ClusterSource, type KeyspaceDeps } from "./reconcile.js";
 
 /** Workers mostly wait for I/O, and keyspaces without a quorum can occupy several for a long time. */
 const WORKERS = 16;
 
+/** Each handles one cluster, and may wait for a keyspace without a quorum. */
+const ORPHAN_WORKERS = 4;
+
 interface WatchedNamespace extends ClusterSource {
+  readonly keyspaces: ReadonlyMap<string, RheaKeyspaceObject>;
   /** Queues this namespace's RheaKeyspaces that refer to a cluster. */
   queueKeyspacesOf(clusterNamespace: string, clusterName: string): void;
 }
@@ -32,6 +38,7 @@ export type WatchedNamespaces = Map<string | undefined, WatchedNamespace>;
 export function withKeyspaces(options: ClusterControllerOptions, watched: WatchedNamespaces): ClusterController {
   const { namespace } = options;
   const { queue, informer, createWorkers } = watchKind(options, KEYSPACES);
+  const clusterQueue = new WorkQueue({ clock: options.clock, scheduler: options.scheduler });
   const clusters = createClusterController({
     ...options,
     onChange(resource, change) {
@@ -42,6 +49,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
       if (resource === CLUSTERS && change.kind === "deleted") connections.drop(change.key);
       const cluster = changedCluster(resource, change);
       if (cluster === undefined) return;
+      clusterQueue.add(`${objectNamespace}/${cluster}`);
       for (const each of watched.values()) each.queueKeyspacesOf(objectNamespace, cluster);
     },
   });
@@ -50,6 +58,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
   watched.set(namespace, {
     caches,
     connections,
+    keyspaces: informer.store,
     queueKeyspacesOf(clusterNamespace, clusterName) {
       for (const [key, object] of informer.store)
         if (clusterNamespaceOf(object) === clusterNamespace && object.spec.clusterName === clusterName) queue.add(key);
@@ -63,6 +72,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
   const deps = { ...options, caches, clustersIn, keyspaces: informer.store, teams, turns: new Turns() };
   const reconcile = (key: string, signal: AbortSignal) => reconcileKeyspace(deps, key, signal);
   const workers = createWorkers(WORKERS, reconcile);
+  const orphans = orphanWorkers(deps, clusterQueue, watched);
   const closing = new AbortController();
   return {
     caches,
@@ -76,16 +86,26 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
         informer.start();
         await informer.synced();
         workers.start();
+        orphans.start();
       } catch (error) {
         if (!closing.signal.aborted) throw error;
       }
     },
     async close() {
       closing.abort();
-      await Promise.all([clusters.close(), workers.close(), informer.close()]);
+      await Promise.all([clusters.close(), workers.close(), orphans.close(), informer.close()]);
       connections.close();
     },
   };
+}
+
+/** The workers that take clusters from `queue`, and look for keyspaces that have lost their objects. */
+function orphanWorkers(deps: KeyspaceDeps, queue: WorkQueue, watched: WatchedNamespaces) {
+  // A namespace that cannot be listed only costs calls: the API server decides whether an object is gone.
+  const allKeyspaces = () => [...watched.values()].flatMap(({ keyspaces }) => [...keyspaces.values()]);
+  const reconcile = (key: string, signal: AbortSignal) => revokeOrphans({ ...deps, allKeyspaces }, key, signal);
+  const { clock, logger } = deps;
+  return createController({ name: "orphans", queue, workers: ORPHAN_WORKERS, reconcile, clock, logger });
 }
 
 /**

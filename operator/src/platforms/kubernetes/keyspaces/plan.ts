@@ -260,7 +260,7 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
   if (!hasFinalizer(object)) return readiness("Preparing", "it is being deleted");
   if (reservedNameProblem(object) !== undefined) return { kind: "removeFinalizer" };
   if (cluster === undefined) {
-    const warning = `RheaCluster ${object.spec.clusterName} is ${observed.isClusterWatched ? "gone" : "not watched"}: if its volumes are kept, they keep the keyspace and its trust in this CA`;
+    const warning = `RheaCluster ${object.spec.clusterName} is ${observed.isClusterWatched ? "gone" : "not watched"}: if it returns, the keyspace keeps its data, and loses its access`;
     return { kind: "removeFinalizer", warning };
   }
   if (cluster.isSwitching) return readiness("Preparing", "its deletion waits until the cluster has changed its role");

@@ -157,11 +157,13 @@ async function withClaim(
   return { ...observed, claim: claims.of(objectKey(object)) };
 }
 
-function isReleased({ metadata }: RheaKeyspaceObject): boolean {
+/** It is being deleted, and the operator has finished with it. */
+export function isReleased({ metadata }: RheaKeyspaceObject): boolean {
   return metadata?.deletionTimestamp !== undefined && metadata.finalizers?.includes(KEYSPACE_FINALIZER) !== true;
 }
 
-function gather(
+/** Undefined for a cluster that is absent, being deleted or not watched. */
+export function gather(
   { clustersIn, settings, clock }: KeyspaceDeps,
   object: RheaClusterObject | undefined,
 ): ClusterObjects | undefined {

@@ -24,6 +24,7 @@ import { prefixStore } from "../../users/testing/teams-fixture.js";
 import { Turns } from "../allowance.js";
 import { Connections } from "../connections.js";
 import { KEYSPACES } from "../observed.js";
+import { revokeOrphans } from "../orphans.js";
 import { reconcileKeyspace, type KeyspaceDeps } from "../reconcile.js";
 
 /** A keyspace `a` that serves, unless said otherwise. */
@@ -113,6 +114,12 @@ export class KeyspaceFixture {
     await reconcileKeyspace(this.#deps, `${namespace}/${name}`, new AbortController().signal);
     const { metadata, status } = this.object(name, namespace) ?? {};
     return metadata?.finalizers?.length === 0 ? "released" : status?.conditions?.[0]?.reason;
+  }
+
+  /** Looks for keyspaces without an object, with an empty cache of those. Returns when it would look again. */
+  async revokeOrphans(): Promise<number | undefined> {
+    const deps = { ...this.#deps, allKeyspaces: () => [] };
+    return (await revokeOrphans(deps, "ns/demo", new AbortController().signal)).requeueAfterMs;
   }
 
   #makeDeps(): KeyspaceDeps {

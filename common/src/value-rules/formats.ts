@@ -27,7 +27,7 @@ export function decodeBase64(text: string, alphabet: "base64" | "base64url"): Ui
   }
 }
 
-const ADDED: Readonly<Record<string, Check>> = {
+export const ADDED_FORMATS: Readonly<Record<string, Check>> = {
   // The validator's own refuses private addresses and host names without a dot, such as a Service's.
   url: (text) => !/\s/.test(text) && URL.canParse(text),
   base64: (text) => decodeBase64(text, "base64") !== undefined,
@@ -36,29 +36,13 @@ const ADDED: Readonly<Record<string, Check>> = {
   guid: uuidOf("[\\da-f]"),
   ...Object.fromEntries(["1", "3", "4", "5", "6", "7", "8"].map((version) => [`uuid${version}`, uuidOf(version)])),
 };
-const CHECKED = [...BUILT_IN, ...Object.keys(ADDED)];
+const CHECKED = [...BUILT_IN, ...Object.keys(ADDED_FORMATS)];
 
-/** Steps for each character. */
-const RATES = { length: 1 / 16, format: 1, unicode: 20, regex: 200 } as const;
-const meterOf = (rate: keyof typeof RATES): string => `meter:${rate}`;
-
-/** For the validator. A meter is a format that every string has, and that charges for its length. */
-export const FORMATS: Readonly<Record<string, Check>> = {
-  ...ADDED,
-  ...Object.fromEntries(
-    Object.entries(RATES).map(([name, rate]): [string, Check] => [
-      meterOf(name as keyof typeof RATES),
-      (text) => (spend(text.length * rate), true),
-    ]),
-  ),
-};
-
-/** The meter that pays for a subschema's `format`, `minLength` and `maxLength`, if it needs one. */
-export function meterFor(format: string, hasLength: boolean): string | undefined {
-  if (format === "regex") return meterOf("regex");
-  if (/^(?:idn-|iri|url$|hostname$)/.test(format)) return meterOf("unicode");
-  if (CHECKED.includes(format)) return meterOf("format");
-  return hasLength ? meterOf("length") : undefined;
+/** What the check of a format costs for each character. */
+export function stepsPerCharacter(format: string): number {
+  if (format === "regex") return 200;
+  if (/^(?:idn-|iri|url$|hostname$)/.test(format)) return 20;
+  return CHECKED.includes(format) ? 1 : 0;
 }
 
 /** Whether one letter is added, dropped or replaced, or two neighbours are swapped. */

@@ -25,7 +25,7 @@ describe("the limits of rules @slow", () => {
     "objects in an enum": () => [repeated({ not: { enum: list(9_000, () => ({})) } }), map(20_000)],
     "many properties": () => [repeated({ properties: map(14_000, true) }), {}],
     "counted properties": () => [repeated({ minProperties: 1 }), map(20_000)],
-    "a counted string": () => [repeated({ minLength: 1 }), long],
+    "a counted string": () => [repeated({ minLength: 200_000 }), long],
     "a format": () => [repeated({ format: "regex" }), "\\p{L}".repeat(2_000)],
     "a pattern with many states": () => [{ pattern: "[ab]*a[ab]{900}[cd]" }, long],
     "a late duplicate": () => [{ uniqueItems: true }, list(20_000, (at) => ({ a: Math.min(at, 19_998) }))],

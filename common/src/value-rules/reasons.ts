@@ -8,6 +8,12 @@ export const OWN_REASON = "\0reason";
 const MAX_LENGTH = 500;
 const SHOWN_ALTERNATIVES = 4;
 
+/** A check of Rhea's own, which a subschema has as its `pattern`, because the validator hands that to its caller. */
+export interface StringCheck {
+  readonly demand: string;
+  test(text: string): boolean;
+}
+
 interface Cause {
   /** A JSON Pointer into the value. */
   readonly field: string;
@@ -19,7 +25,7 @@ const decode = (pointer: string): string =>
   pointer.replace(/(?:%[\dA-F]{2})+/g, (run) => Buffer.from(run.replaceAll("%", ""), "hex").toString());
 const quote = (json: Json | undefined): string => JSON.stringify(json ?? null).slice(0, 200);
 
-/** The subschema that has the failed keyword, as it was written, or an added one on the way to it. */
+/** The subschema that has the failed keyword, or an added one on the way to it. */
 function subschemaAt({ keywordLocation }: OutputUnit, { root, subschemas }: SchemaGraph): Readonly<JsonObject> {
   let at: Json | undefined = root;
   for (const step of keywordLocation.split("/").slice(1, -1)) {
@@ -30,16 +36,15 @@ function subschemaAt({ keywordLocation }: OutputUnit, { root, subschemas }: Sche
       : undefined;
     at = reference === undefined ? (at as JsonObject)[name] : reference[1];
   }
-  return isContainer(at) ? (subschemas.get(at)?.written ?? (at as JsonObject)) : {};
+  return isContainer(at) ? (at as JsonObject) : {};
 }
 
 function demandOf({ keyword, params = {} }: OutputUnit, schema: Readonly<JsonObject>): string | undefined {
   const bound = keyword in schema ? quote(schema[keyword]) : "its bound";
   const { exclusive, expectedType = [], actualType, missingProperty, limit, matches } = params;
-  const counted = /^(min|max)(Length|Items|Properties|Contains)$/.exec(keyword);
+  const counted = /^(min|max)(Items|Properties|Contains)$/.exec(keyword);
   if (counted !== null) {
     const nouns = {
-      Length: "characters",
       Items: "items",
       Properties: "properties",
       Contains: "items that match contains",
@@ -90,8 +95,10 @@ function amongAlternatives(error: OutputUnit, rest: readonly OutputUnit[], graph
 function causeOf(errors: readonly OutputUnit[], graph: SchemaGraph): Cause {
   const [error, ...rest] = errors as [OutputUnit, ...OutputUnit[]];
   const [{ keyword, params }, schema] = [error, subschemaAt(error, graph)];
+  const ownCheck = keyword === "pattern" ? (schema["pattern"] as Partial<StringCheck> | undefined) : undefined;
+  const written = graph.subschemas.get(schema)?.written ?? schema;
   const field = decode(error.instanceLocation.slice(1));
-  const demand = (schema[OWN_REASON] as string | undefined) ?? demandOf(error, schema);
+  const demand = (schema[OWN_REASON] as string | undefined) ?? ownCheck?.demand ?? demandOf(error, written);
   if (demand !== undefined) return { field, demand, keyword };
   const unknown = { field, demand: `does not match ${keyword}`, keyword };
   if (keyword === "anyOf" || keyword === "oneOf") return amongAlternatives(error, rest, graph) ?? unknown;

@@ -30,6 +30,8 @@ describe("rules for values", () => {
       [{ enum: ["EUR", "USD"] }, "EUR", undefined],
       [{ enum: ["EUR", "USD"] }, '"EUR"', undefined],
       [{ type: "string", maxLength: 3 }, "123", undefined],
+      [{ type: "string", maxLength: 2 }, "😀😀", undefined],
+      [{ type: "string", minLength: 2, maxLength: 3, pattern: "." }, "😀", /^it must have 2 to 3 characters$/],
       [{ $ref: "#/$defs/a", $defs: { a: { format: "date" } } }, "2027-01-09", undefined],
       [{ not: { const: "root" } }, "app", undefined],
       [untyped, '{\n"percent":1000,\n}', /a trailing comma at line 2, column 15$/],

@@ -8,12 +8,12 @@ import { RheaError } from "../errors.js";
 import { metered, spend } from "./budget.js";
 import { Decimal } from "./decimal.js";
 import { longestWithDuplicates } from "./duplicates.js";
-import { FORMATS, decodeBase64, meterFor } from "./formats.js";
+import { ADDED_FORMATS, decodeBase64, stepsPerCharacter } from "./formats.js";
 import { ReadError, countNodes, isContainer, isNumber, mapNumbers } from "./json.js";
 import type { Document, Json, JsonObject } from "./json.js";
 import { compilePattern, type Pattern } from "./patterns.js";
 import { readJson } from "./read-json.js";
-import { OWN_REASON, reasonOf } from "./reasons.js";
+import { OWN_REASON, reasonOf, type StringCheck } from "./reasons.js";
 import { schemaGraph, type SchemaGraph, type Subschema } from "./schema-graph.js";
 import { StandIns } from "./stand-ins.js";
 
@@ -38,6 +38,20 @@ function stepsOf(written: Readonly<JsonObject>): number {
         steps += 2 * (Array.isArray(member) ? 1 + member.length : 1) + name.length / 32;
   }
   return steps;
+}
+
+/** Counts code points only if the number of UTF-16 units leaves the answer open. */
+function lengthCheck(min: number, max: number): StringCheck {
+  const bounds = max === Infinity ? `at least ${min}` : min === 0 ? `at most ${max}` : `${min} to ${max}`;
+  return {
+    demand: `must have ${min === max ? min : bounds} characters`,
+    test(text) {
+      if (text.length <= max && text.length >= 2 * min) return true;
+      spend(text.length / 2);
+      const { length } = text.replace(/[\u{10000}-\u{10ffff}]/gu, "_");
+      return length >= min && length <= max;
+    },
+  };
 }
 
 const CHARGE = Symbol("charge");
@@ -65,15 +79,14 @@ export class BoundedSchema {
   #hasUniqueItems = false;
   /** In the value that is being checked. */
   #longestWithDuplicates = 0;
-  /** The subschema whose content keywords the next call of the format `content` checks. */
-  #content: Readonly<JsonObject> = {};
 
   /** Takes over `root`, and adds to `patterns`. Throws an Error that names the mistake. */
   constructor(root: Json, options: SchemaOptions) {
     this.#patterns = options.patterns;
     this.graph = schemaGraph(root, {
-      regExp: (source) => this.#patterns.get(source) as Pattern,
-      formats: { ...FORMATS, content: (text) => this.#hasValidContent(text, this.#content) },
+      regExp: (source: string | StringCheck) =>
+        typeof source === "string" ? (this.#patterns.get(source) as Pattern) : source,
+      formats: ADDED_FORMATS,
       maxErrors: 256,
       maxEvaluations: options.maxEvaluations,
     });
@@ -123,22 +136,33 @@ export class BoundedSchema {
   }
 
   #extend(schema: JsonObject, written: Readonly<JsonObject>): void {
-    const { type, nullable, format, allOf = [], uniqueItems, contentEncoding, contentMediaType } = written;
+    const { type, nullable, allOf = [], uniqueItems } = written;
     const isDynamic = this.graph.hasEmbeddedIds && "$dynamicRef" in written;
     const steps = stepsOf(written) + (isDynamic ? STEPS.dynamicScope : 0);
     if (nullable === true && type !== undefined) schema["type"] = [type, "null"].flat();
     Object.defineProperty(Object.assign(schema, { [CHARGE]: { steps, not: written["not"] } }), "not", CHARGING);
-    const added: Json[] = [];
-    const meter = meterFor(typeof format === "string" ? format : "", "minLength" in written || "maxLength" in written);
-    if (meter !== undefined) added.push({ format: meter });
-    if (uniqueItems === true) added.push(this.#uniqueItems(schema));
-    if (contentEncoding !== undefined || contentMediaType !== undefined) {
-      const reason = {
-        [OWN_REASON]: `must be valid ${[contentMediaType, contentEncoding].filter((each) => typeof each === "string").join(" in ")}`,
-      };
-      added.push(onRead(reason, "format", () => ((this.#content = written), "content")));
-    }
+    const added = uniqueItems === true ? [this.#uniqueItems(schema)] : [];
+    const hooks = this.#stringChecks(schema, written);
+    // That saves an evaluation. The validator tests the pattern before the format.
+    if (hooks.length === 1 && !("pattern" in written)) schema["pattern"] = hooks.pop() as unknown as Json;
+    for (const hook of hooks) added.push({ pattern: hook as unknown as Json });
     if (added.length > 0) schema["allOf"] = [...(allOf as Json[]), ...added];
+  }
+
+  /** The checks of a string that the validator lacks, or would not charge for. */
+  #stringChecks(schema: JsonObject, written: Readonly<JsonObject>): StringCheck[] {
+    const { minLength, maxLength, format, contentEncoding, contentMediaType } = written;
+    const checks: StringCheck[] = [];
+    if ((minLength ?? maxLength) !== undefined) {
+      checks.push(lengthCheck(Number(minLength ?? 0), Number(maxLength ?? Infinity)));
+      Object.assign(schema, { minLength: undefined, maxLength: undefined });
+    }
+    const rate = typeof format === "string" ? stepsPerCharacter(format) : 0;
+    if (rate > 0) checks.push({ demand: "", test: (text) => (spend(rate * text.length), true) });
+    const content = [contentMediaType, contentEncoding].filter((each) => typeof each === "string").join(" in ");
+    if (content !== "")
+      checks.push({ demand: `must be valid ${content}`, test: (text) => this.#hasValidContent(text, written) });
+    return checks;
   }
 
   /** Spares the validator its pairwise comparison for every array that is known to have no duplicates. */

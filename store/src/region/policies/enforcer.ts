@@ -14,6 +14,7 @@ import { RuleCache } from "./rule-cache.js";
 
 /** A token is a millisecond of checking, so one user takes at most a fifth of the store's time. */
 const TIME_LIMIT = { burst: 200, msPerToken: 5 } as const;
+const NON_ASCII = /[\x80-\xff]/;
 const BUSY_RETRY_MS = 250;
 /** Bounds what one command may have to compile. */
 const WRITE_RULE_BYTES = 16 << 20;
@@ -89,8 +90,9 @@ export class PolicyEnforcer {
     const { kind, key } = write;
     if (kind === "deleteRange") return this.#refusalOfRange(policies, toLatin1(key), toLatin1(write.endKey));
     if (kind !== "put" && kind !== "compute" && kind !== "delete") return undefined;
-    for (const part of policies.at(toLatin1(key))) {
-      const refusal = this.#refusalByPolicy(part, write, check);
+    const latin1 = toLatin1(key);
+    for (const part of policies.at(latin1)) {
+      const refusal = this.#refusalByPolicy(part, write, latin1, check);
       if (refusal !== undefined) return refusal;
     }
     return undefined;
@@ -103,17 +105,15 @@ export class PolicyEnforcer {
     return undefined;
   }
 
-  #refusalByPolicy({ policy }: Part, write: Write, check: Check): RheaError | undefined {
+  #refusalByPolicy({ policy }: Part, write: Write, latin1: string, check: Check): RheaError | undefined {
     const { key } = write;
     const protectedKeys = this.#protectedKeysOf(policy);
-    if (
-      protectedKeys.size > 0 &&
-      protectedKeys.has(toLatin1(key)) &&
-      !check.writer.inventories.includes(inventoryKey(policy))
-    )
+    if (protectedKeys.has(latin1) && !check.writer.inventories.includes(inventoryKey(policy)))
       return protectedError(key, policy);
     if (write.kind === "delete" || policy.rules.length === 0) return undefined;
-    const name = Buffer.from(key).toString("utf8", Buffer.byteLength(policy.prefix));
+    const name = NON_ASCII.test(latin1)
+      ? Buffer.from(key).toString("utf8", Buffer.byteLength(policy.prefix))
+      : latin1.slice(policy.prefix.length);
     const rules = this.#rulesOf(policy, check);
     if (write.kind === "put") {
       const found = rules.violation(name, write.value, check);

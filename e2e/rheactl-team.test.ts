@@ -71,6 +71,43 @@ describe("rheactl with the rights of a RheaUser", function () {
       assert.match((await ctl(team, line)).err, /^error PERMISSION_DENIED/, line);
   });
 
+  it("promotes keys in one transaction after a preview, or writes none", async () => {
+    const [team, prefix] = [await newUser(), "billing/prod/"];
+    await policyCallsOf(root).set({ prefix, name: "prod", rules: [{ keys: "*", schema: '{"maximum":100}' }] });
+    await root.putAll(["a", "same"].map((name) => ({ key: prefix + name, value: "1" })));
+    await root.put(`${prefix}ttl`, "1", { ttlMs: 600_000 });
+    const stored = async () =>
+      (await root.scan({ prefix })).map(({ value, ttlMs }) => `${String(value)}${ttlMs ? "~" : ""}`).join();
+    const line = (values: object, more = ""): string => {
+      const rows = Object.entries(values).map(([name, value]) =>
+        JSON.stringify({ key: prefix + name, value: String(value) }),
+      );
+      writeFileSync(at("next.jsonl"), `${rows.join("\n")}\n${more}`);
+      return `import --atomic ${at("next.jsonl")}`;
+    };
+    const next = { a: 2, b: 3, same: 1, ttl: 1 };
+    const many = Object.fromEntries(Array.from({ length: 1_025 }, (_, index) => [index, 1]));
+    const refused: [object, string, RegExp][] = [
+      [{ ...next, z: 1_000 }, "", /POLICY_VIOLATION: key "billing\/prod\/z".*<= 100/],
+      [next, '{"key":', /line 5: [^]*nothing was written/],
+      [next, '{"sequence":"billing/ids","next":5}', /--no-sequences/],
+      [many, "", /BATCH_TOO_LARGE/],
+    ];
+    for (const [values, more, message] of refused) assert.match((await ctl(team, line(values, more))).err, message);
+    const difference = [`- a: 1`, `+ a: 2`, `+ b: 3`, `- ttl: 1`, `+ ttl: 1 (no longer expires)`]
+      .map((each) => `${each.replace(" ", ` ${prefix}`)}\n`)
+      .join("");
+    const summary = "3 keys in one transaction, 1 unchanged\n";
+    assert.deepEqual(await ctl(team, `${line(next)} --dry-run`), {
+      code: 0,
+      out: `${difference}would write ${summary}`,
+      err: "",
+    });
+    assert.equal(await stored(), "1,1,1~");
+    assert.deepEqual(await ctl(team, line(next)), { code: 0, out: `${difference}wrote ${summary}`, err: "" });
+    assert.equal(await stored(), "2,3,1,1");
+  });
+
   it("can preview a policy, but only a user who may write the records can change or pass it", async () => {
     const write = (prefix: string) => ({ prefix, access: "write" as const });
     const list = [

@@ -1,6 +1,8 @@
 /** `rheactl bench`, `top` and `check` on real processes. Runs the built programs. */
 import assert from "node:assert/strict";
-import { Readable, Writable } from "node:stream";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { PassThrough, Readable, Writable } from "node:stream";
 import { setTimeout } from "node:timers/promises";
 import type { Target } from "@rhea/cli";
 import type { RheaClient } from "@rhea/client";
@@ -98,5 +100,30 @@ describe("the tools of rheactl", function () {
       (await kv.scan()).map(({ key }) => String(key)),
       ["team/theirs"],
     );
+  });
+
+  it("write no key of an atomic import if one changes while it asks", async () => {
+    const kv = await cluster.start();
+    writeFileSync(join(cluster.folder, "next.jsonl"), '{"key":"a","value":"1"}\n{"key":"b","value":"1"}');
+    const output = new PassThrough({ encoding: "utf8" });
+    async function* answer(): AsyncGenerator<string> {
+      await kv.put("b", "theirs");
+      yield "yes\n";
+    }
+    await runCli(["import", "--atomic", "next.jsonl", "--pd", cluster.pd], {
+      env: {},
+      cwd: cluster.folder,
+      projectRoot: cluster.folder,
+      stdin: Readable.from(answer()),
+      stdout: output,
+      stderr: output,
+      isTerminal: true,
+      connect,
+      connectAdmin: () => assert.fail("an import needs no administration"),
+      now: () => performance.now(),
+      sleep: (ms) => setTimeout(ms),
+    });
+    assert.match(String(output.read()), /\+ b: 1\nType yes to write 2 keys: .*CONDITION_FAILED.*key "b" has changed/s);
+    assert.deepEqual((await kv.multiGet(["a", "b"])).map(String), ["undefined", "theirs"]);
   });
 });

@@ -1,5 +1,5 @@
 /** The command lines of `import` and `export`. Their code is in `import-export/`, and is loaded when one runs. */
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { lazy, type Runner } from "./commands/context.js";
 
 const FORMAT_HELP = `
@@ -17,7 +17,9 @@ The last line of a key wins. A sequence ends at its highest line and never moves
 back. An invalid line is reported and skipped, and the exit code is then not 0.
 An unknown field gets a warning, or fails its line if it looks like a TTL.
 The input is UTF-8, or UTF-16 with a byte order mark.
-The output of consul kv export and of etcdctl get -w json is also accepted.`;
+The output of consul kv export and of etcdctl get -w json is also accepted.
+--atomic takes up to 1,024 keys and 8 MiB, and no sequences. It leaves the
+counters alone, and asks for confirmation if it reads a file on a terminal.`;
 
 const EXPORT_HELP = `${FORMAT_HELP}
 An export does not include etcd keyspaces (use etcdctl snapshot save), locks or
@@ -28,6 +30,14 @@ export function addImportExportCommands(program: Command, run: Runner): void {
   program
     .command("import [file]")
     .description("load keys, TTLs and sequences from JSON lines in a file or on standard input")
+    .addOption(
+      new Option(
+        "--atomic",
+        "show the difference, check the rules, and write all keys in one transaction or none",
+      ).conflicts("concurrency"),
+    )
+    .option("--dry-run", "with --atomic: only show the difference and check the rules")
+    .option("--yes", "with --atomic: do not ask for confirmation")
     .option("--if-absent", "write only keys that have no value, so the first line of a key wins")
     .option("--concurrency <n>", "concurrent writes of up to 1,024 keys each, default 256")
     .option("--base64", "the fields key, value and sequence are given in base64; implies --no-detect")

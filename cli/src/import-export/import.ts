@@ -7,6 +7,7 @@ import { bulkTimeoutMs, optionalNumber, printText, type CommandContext } from ".
 import type { BytesOptions } from "../commands/data.js";
 import { withDiskSpaceWarnings } from "../commands/disk-space.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
+import { AtomicImport } from "./atomic-import.js";
 import { raiseCounters, type ExportedCounters } from "./counters.js";
 import { ForeignExports, type NumberedLine } from "./foreign-exports.js";
 import { readLines, type Line } from "./lines.js";
@@ -25,9 +26,15 @@ interface ImportOptions extends BytesOptions {
   readonly detect?: boolean;
   /** Whether an export's `counters` make the counters jump ahead; default true. */
   readonly counters?: boolean;
+  /** Writes one transaction, after a preview. */
+  readonly atomic?: boolean;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
 }
 
 interface Input {
+  /** As it was given. Absent for standard input. */
+  readonly path?: string;
   readonly stream: Readable;
   /** Unknown for a pipe. */
   readonly totalBytes?: number | undefined;
@@ -80,10 +87,12 @@ export async function importLines(
   file: string | undefined,
   options: ImportOptions,
 ): Promise<void> {
+  if (options.atomic === true) return importAtomically(context, file, options);
+  if (options.dryRun === true || options.yes === true)
+    throw new RheaError("INVALID_ARGUMENT", "import: --dry-run and --yes need --atomic");
   const concurrency = optionalNumber(options.concurrency, "--concurrency") ?? 256;
   const { cli } = context;
-  const path = file === "-" ? undefined : file;
-  const opened = path === undefined ? undefined : await openFile(cli.cwd, path);
+  const input = await openInput(cli, file);
   const startMs = cli.now();
   const report = new ImportReport(context);
   try {
@@ -97,18 +106,16 @@ export async function importLines(
         else report.fail(lineNumber, error, lineCount);
       },
     });
-    const chunks = readLines(withProgress(context, report, opened ?? { stream: cli.stdin }), path ?? "standard input");
-    const isBase64 = options.base64 === true;
-    const warn = (line: number, message: string) => report.progress.warn(`line ${line}: ${message}`, { line });
-    const foreign = isBase64 || options.detect === false ? undefined : new ForeignExports(warn);
     const onCounters = async (counters: ExportedCounters) =>
       options.counters === false ? 0 : raiseCounters(client, counters, Date.now(), (why) => report.progress.warn(why));
-    const lines = numberLines(chunks, foreign);
-    const written = queueLines(lines, queue, report, { isBase64, onCounters }).finally(() => queue.drain());
+    const lines = linesOf(context, report, input, options);
+    const written = queueLines(lines, queue, report, { isBase64: options.base64 === true, onCounters }).finally(() =>
+      queue.drain(),
+    );
     await withDiskSpaceWarnings(client.admin, report.progress, written);
   } finally {
     report.progress.clear();
-    opened?.stream.destroy();
+    if (input.path !== undefined) input.stream.destroy();
   }
   const seconds = Math.round((cli.now() - startMs) / 10) / 100;
   const { imported, failed } = report;
@@ -118,6 +125,46 @@ export async function importLines(
     `imported ${imported} records, ${failed} failed, ${seconds} s\n`,
   );
   report.throwIfFailed();
+}
+
+/** Leaves the counters alone: making them jump would end the watches of the services that the values are for. */
+async function importAtomically(
+  context: CommandContext,
+  file: string | undefined,
+  options: ImportOptions,
+): Promise<void> {
+  const input = await openInput(context.cli, file);
+  const report = new ImportReport(context);
+  const atomic = new AtomicImport({
+    isIfAbsent: options.ifAbsent === true,
+    isDryRun: options.dryRun === true,
+    // Standard input cannot carry both the records and the answer.
+    isAsking: options.yes !== true && context.cli.isTerminal && input.path !== undefined,
+  });
+  const reading = { isBase64: options.base64 === true, onCounters: () => Promise.resolve(0) };
+  try {
+    await queueLines(
+      linesOf(context, report, input, options),
+      { add: async (record) => atomic.add(record) },
+      report,
+      reading,
+    );
+  } finally {
+    report.progress.clear();
+    if (input.path !== undefined) input.stream.destroy();
+  }
+  if (report.failed > 0)
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `import: nothing was written, because ${report.failed} of the lines failed`,
+    );
+  await atomic.finish(context, await context.client());
+}
+
+function linesOf(context: CommandContext, report: ImportReport, input: Input, { base64, detect }: ImportOptions) {
+  const chunks = readLines(withProgress(context, report, input), input.path ?? "standard input");
+  const warn = (line: number, message: string) => report.progress.warn(`line ${line}: ${message}`, { line });
+  return numberLines(chunks, base64 === true || detect === false ? undefined : new ForeignExports(warn));
 }
 
 /** Progress counts the bytes read, which are ahead of those written by at most the write queue. */
@@ -146,7 +193,7 @@ async function* numberLines(
 
 async function queueLines(
   chunks: AsyncIterable<readonly NumberedLine[]>,
-  queue: WriteQueue,
+  queue: Pick<WriteQueue, "add">,
   report: ImportReport,
   { isBase64, onCounters }: { isBase64: boolean; onCounters: (counters: ExportedCounters) => Promise<number> },
 ): Promise<void> {
@@ -177,12 +224,17 @@ async function queueLines(
   }
 }
 
-async function openFile(cwd: string, file: string): Promise<Input> {
+async function openInput({ cwd, stdin }: CommandContext["cli"], file: string | undefined): Promise<Input> {
+  if (file === undefined || file === "-") return { stream: stdin };
   const path = resolve(cwd, file);
   try {
     const stats = await stat(path);
     if (stats.isDirectory()) throw new RheaError("INVALID_ARGUMENT", "it is a directory");
-    return { stream: (await open(path)).createReadStream(), totalBytes: stats.isFile() ? stats.size : undefined };
+    return {
+      path: file,
+      stream: (await open(path)).createReadStream(),
+      totalBytes: stats.isFile() ? stats.size : undefined,
+    };
   } catch (cause) {
     const reason = RheaError.from(cause).message;
     throw new RheaError("INVALID_ARGUMENT", `import: ${file} cannot be read: ${reason}`, { cause });

@@ -1,6 +1,7 @@
 /** A team with only the role `edit` in its namespace follows the guide to undoing a mistake. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
 import { folderPerSuite } from "@rhea/testkit";
 import { followHistoryGuide } from "../../docs/history-story.js";
 import { PLUGIN, mustRun, runProgram, until, useLane, writeKubeconfig } from "../harness/index.js";
@@ -84,6 +85,15 @@ describe("a team that undoes its mistakes", () => {
     const values = [{ keys: "*.yaml", format: "YAML", schemaFrom }];
     await apply(manifest("RheaData", "flags", { prefix: `${team.namespace}/flags/`, values }));
     assert.match(await rheactl(["put", key, "replicas: 9"]), /POLICY_VIOLATION.*\/replicas must be <= 5/);
+    const promote = async (replicas: number): Promise<string> => {
+      const rows = [1, replicas].map((count, at) =>
+        JSON.stringify({ key: `${key}.${at}.yaml`, value: `replicas: ${count}` }),
+      );
+      writeFileSync(folder("next.jsonl"), rows.join("\n"));
+      return rheactl(["import", "--atomic", folder("next.jsonl")]);
+    };
+    assert.match(await promote(9), /POLICY_VIOLATION.*\/replicas must be <= 5/);
+    assert.match(await promote(5), /wrote 2 keys in one transaction/);
     await saveSchema(9);
     await until("the new schema is in force", async () => (await rheactl(["put", key, "replicas: 9"])) === "", 90_000);
     await kubectl(["delete", "rheadata/flags", "--timeout=50s"]);

@@ -2440,6 +2440,7 @@ export interface User {
   weight: number | null;
   quotaBytes: number | null;
   sharedQuota: SharedQuota | null;
+  subjects: SubjectIds | null;
 }
 export interface UserInit {
   readonly name?: string | undefined;
@@ -2447,8 +2448,16 @@ export interface UserInit {
   readonly weight?: number | null | undefined;
   readonly quotaBytes?: number | null | undefined;
   readonly sharedQuota?: SharedQuotaInit | null | undefined;
+  readonly subjects?: SubjectIdsInit | null | undefined;
 }
 export declare const User: MessageCodec<User, UserInit>;
+export interface SubjectIds {
+  ids: number[];
+}
+export interface SubjectIdsInit {
+  readonly ids?: readonly number[] | undefined;
+}
+export declare const SubjectIds: MessageCodec<SubjectIds, SubjectIdsInit>;
 export interface SharedQuota {
   prefix: string;
   bytes: number;

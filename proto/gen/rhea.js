@@ -4409,6 +4409,7 @@ function readUser(r) {
   let $weight = null;
   let $quotaBytes = null;
   let $sharedQuota = null;
+  let $subjects = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4417,20 +4418,40 @@ function readUser(r) {
       case 24: $weight = r.uint32(); break;
       case 32: $quotaBytes = r.uint64(); break;
       case 42: { const end = r.enter(); $sharedQuota = readSharedQuota(r); r.leave(end); break; }
+      case 50: { const end = r.enter(); $subjects = readSubjectIds(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { name: $name, grants: $grants, weight: $weight, quotaBytes: $quotaBytes, sharedQuota: $sharedQuota };
+  return { name: $name, grants: $grants, weight: $weight, quotaBytes: $quotaBytes, sharedQuota: $sharedQuota, subjects: $subjects };
 }
-function writeUser({ name: $name, grants: $grants, weight: $weight, quotaBytes: $quotaBytes, sharedQuota: $sharedQuota }, w = new Writer()) {
+function writeUser({ name: $name, grants: $grants, weight: $weight, quotaBytes: $quotaBytes, sharedQuota: $sharedQuota, subjects: $subjects }, w = new Writer()) {
   if ($name != null && $name !== "") w.uint32(10).string($name);
   if ($grants != null) for (let i = 0; i < $grants.length; i++) writeGrant($grants[i], w.uint32(18).fork()).ldelim();
   if ($weight != null) w.uint32(24).uint32($weight);
   if ($quotaBytes != null) w.uint32(32).uint64($quotaBytes);
   if ($sharedQuota != null) writeSharedQuota($sharedQuota, w.uint32(42).fork()).ldelim();
+  if ($subjects != null) writeSubjectIds($subjects, w.uint32(50).fork()).ldelim();
   return w;
 }
 export const User = { encode: writeUser, decode: (bytes) => readUser(readerOf(bytes)) };
+
+function readSubjectIds(r) {
+  let $ids = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $ids.push(r.uint32()); break;
+      case 10: { const end = r.enter(); while (r.pos < r.len) $ids.push(r.uint32()); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { ids: $ids };
+}
+function writeSubjectIds({ ids: $ids }, w = new Writer()) {
+  if ($ids != null && $ids.length > 0) { w.uint32(10).fork(); for (const v of $ids) w.uint32(v); w.ldelim(); }
+  return w;
+}
+export const SubjectIds = { encode: writeSubjectIds, decode: (bytes) => readSubjectIds(readerOf(bytes)) };
 
 function readSharedQuota(r) {
   let $prefix = "";

@@ -20,6 +20,8 @@ export const FULL_RULES_LEVEL = 15;
 export const KEPT_AUTH_LEVEL = 15;
 /** A raise makes a region refuse the repeats of writes that another cluster may have applied. */
 export const FOREIGN_REPEATS_LEVEL = 15;
+/** PD keeps the ids of each user's subjects. An older one drops them. */
+export const SUBJECTS_LEVEL = 15;
 
 /**
  * The lowest level of a process, and of a disk once it is open, so every feature up to it is always available. Stored

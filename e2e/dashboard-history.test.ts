@@ -153,4 +153,16 @@ describe("the dashboard's history", function () {
     await see("replaced while history was off");
     assert.equal(await history.getByText("purged").count(), 0);
   });
+
+  it("counts no versions as keys", async () => {
+    const keys = Array.from({ length: 300 }, (_, at) => `bills2/many/${at}`);
+    await kv.putAll(keys.map((key) => ({ key, value: "1" })));
+    const tls = tlsFlags(await cluster.certificate("admin", "root"), "--");
+    const admin = await launchDashboard(PROGRAMS.rheactl, ["--pd", cluster.address(PD), ...tls, "dashboard"]);
+    const page = await browser!.newPage();
+    await page.goto(admin.url);
+    await page.getByText(/\b3\d\d keys/).waitFor({ timeout: 120_000 });
+    await kv.deleteAll(keys);
+    await page.getByText(/\b\d keys/).waitFor({ timeout: 120_000 });
+  });
 });

@@ -12,7 +12,16 @@ import { withClosers } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { killAll, PROGRAMS, run, until } from "./harness/process.js";
-import { FIRST_DELETED, FIXTURES, KEYSPACE, ROWS, SEQUENCE, WAIT_MS, startCluster } from "./releases/contents.js";
+import {
+  FIRST_DELETED,
+  FIXTURES,
+  HISTORY,
+  KEYSPACE,
+  ROWS,
+  SEQUENCE,
+  WAIT_MS,
+  startCluster,
+} from "./releases/contents.js";
 
 const WITHOUT_KEYSPACES = ["e16a1641"];
 const WITHOUT_BACKUPS = ["e16a1641", "656cb410"];
@@ -23,6 +32,15 @@ async function assertWhole(kv: RheaClient, hasKeyspace: boolean): Promise<void> 
   if (!hasKeyspace) return;
   const keyspace = await kv.admin.keyspaces.describe(KEYSPACE.name);
   assert.deepEqual([keyspace?.keys, (keyspace?.revision ?? 0) >= KEYSPACE.revision], [KEYSPACE.keys, true]);
+}
+
+const hasHistory = (archive: string): boolean => archive.localeCompare("0.6", "en", { numeric: true }) >= 0;
+
+async function assertHistory(kv: RheaClient): Promise<void> {
+  for (const key of HISTORY.keys) {
+    const values = (await kv.history(key)).map(({ value }) => String(value)).reverse();
+    assert.deepEqual(values.slice(0, 3), [...HISTORY.earlier, ROWS.find((row) => row.key === key)?.value]);
+  }
 }
 
 describe("the data of a release", function () {
@@ -44,6 +62,7 @@ describe("the data of a release", function () {
         const { pd } = await startCluster(PROGRAMS, inFolder());
         const kv = closers.keep(await connect({ pd: [pd.address], timeoutMs: WAIT_MS }));
         await assertWhole(kv, !isOneOf(WITHOUT_KEYSPACES));
+        if (hasHistory(archive)) await assertHistory(kv);
         // Unpacked files are copies, so sequences skip a round margin.
         assert.equal((await kv.getSequence(SEQUENCE.key, 1)).start % 1_000, 2 * SEQUENCE.step);
         const isUpgraded = async () => (await kv.admin.clusterInfo()).featureLevel === FEATURE_LEVEL;
@@ -63,7 +82,18 @@ describe("the data of a release", function () {
             "--yes",
           );
           await assertWhole(kv, true);
+          if (hasHistory(archive)) await assertHistory(kv);
         }
+        await closers.close();
+      }));
+
+  for (const archive of readdirSync(FIXTURES).filter(hasHistory))
+    it(`give a new cluster every version from their backup: ${archive}`, () =>
+      withClosers(async (closers) => {
+        execFileSync("tar", ["-xzf", join(FIXTURES, archive), "-C", inFolder()]);
+        const { pd } = await startCluster(PROGRAMS, inFolder("new"));
+        await rheactl("--pd", pd.address, "restore", "--from", inFolder("backup"), "--yes");
+        await assertHistory(closers.keep(await connect({ pd: [pd.address], timeoutMs: WAIT_MS })));
         await closers.close();
       }));
 });

@@ -1,8 +1,8 @@
 /**
  * From the previous release to this build, process by process, under load from clients of both: no call fails or is
- * done twice, the new feature level comes into force with the last process and not before, and all replicas are equal
- * in the end. The old programs come from the repository's history; a clone without it skips this. `RHEA_UPGRADE_FROM`
- * names another commit of that level.
+ * done twice, history keeps every version, the new feature level comes into force with the last process and not before,
+ * and all replicas are equal in the end. The old programs come from the repository's history; a clone without it skips
+ * this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -22,6 +22,7 @@ import { pageOf } from "./harness/probes.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { startCounters } from "./consistency/counters.js";
 import { MIXED_BOUNDARIES, startMixedClients } from "./consistency/mixed-clients.js";
+import { startVersionedWrites } from "./consistency/versioned-writes.js";
 import { untilHealthy } from "./smoke/fixture.js";
 
 const INVOCATION = { name: "refresh", key: "z/8" };
@@ -35,7 +36,9 @@ const STORES = ["store-0", "store-1", "store-2"];
  */
 const REPLICATED = [
   ["d", "e"],
+  ["h", "i"],
   ["s", "t"],
+  ["v", "w"],
   ["Ls", "Lt"],
 ] as const;
 
@@ -143,7 +146,7 @@ describe("an upgrade from the feature level before", function () {
       .map(({ regionId, appliedIndex }) => `${regionId}: ${appliedIndex}`)
       .sort()
       .join();
-  /** Values, sequences and sessions on a stopped store's disk. */
+  /** Values, history, sequences and sessions on a stopped store's disk. */
   const replicatedState = async (name: string): Promise<Map<string, string>> => {
     const kv = await openLevelKv({ directory: join(folder, name, "data", "leveldb") });
     const state = new Map<string, string>();
@@ -196,6 +199,7 @@ describe("an upgrade from the feature level before", function () {
     await previous.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
     await kv.getSequence("z/used", 5);
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
+    const versioned = await startVersionedWrites(kv, [previous, kv], "y/");
     const watch = await kv.watch({ key: "z/7" });
     await kv.invoke(INVOCATION);
     await setRule(kv, { maximum: 100 });
@@ -229,6 +233,7 @@ describe("an upgrade from the feature level before", function () {
       },
       120_000,
     );
+    assert((await versioned.judge()) > 0, "no version was written");
     const kinds: string[] = [];
     for await (const { kind } of watch) if (kinds.push(kind) === 2) break;
     assert.deepEqual(kinds, ["put", "expire"]);
@@ -249,10 +254,7 @@ describe("an upgrade from the feature level before", function () {
     for (const name of STORES) await parts.get(name)?.process.ended;
     const [first, ...others] = await Promise.all(STORES.map(replicatedState));
     assert((first?.size ?? 0) > COUNTERS);
-    assert.deepEqual(
-      ["dz/7", "dz/8"].map((key) => first?.has(key)),
-      [false, true],
-    );
+    assert.deepEqual([first?.has("dz/7"), first?.has("dz/8")], [false, true]);
     for (const other of others) assert.deepEqual(other, first);
   });
 });

@@ -15,6 +15,8 @@ export const FIRST_DELETED = 180;
 export const SEQUENCE = { key: "ids", step: 7 } as const;
 /** In the releases that have keyspaces. */
 export const KEYSPACE = { name: "orders", keys: 3, revision: 20 } as const;
+/** In the releases that have history. One key is in each half, and had these values before that of its row. */
+export const HISTORY = { keys: ["k1001", "k1101"], earlier: ["first", "second"] } as const;
 
 /** Starts PD and one store on the directories in `folder`. */
 export async function startCluster(programs: { readonly pd: string; readonly store: string }, folder: string) {

@@ -11,11 +11,23 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import type { connect } from "@rhea/client/env-node";
-import { toBytes } from "@rhea/proto";
+import { toBytes, type policyCallsOf } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { inClone } from "../harness/page.js";
 import { killAll, run } from "../harness/process.js";
-import { FIRST_DELETED, FIXTURES, KEYSPACE, ROWS, SEQUENCE, SPLIT_KEY, WAIT_MS, startCluster } from "./contents.js";
+import {
+  FIRST_DELETED,
+  FIXTURES,
+  HISTORY,
+  KEYSPACE,
+  ROWS,
+  SEQUENCE,
+  SPLIT_KEY,
+  WAIT_MS,
+  startCluster,
+} from "./contents.js";
+
+const TEN_YEARS_MS = 3_650 * 86_400_000;
 
 async function writeKeyspace({ admin: { keyspaces } }: RheaClient): Promise<void> {
   const created = await keyspaces.create(KEYSPACE.name, { forLoading: true });
@@ -24,6 +36,17 @@ async function writeKeyspace({ admin: { keyspaces } }: RheaClient): Promise<void
   );
   await keyspaces.load(created, { keys });
   await keyspaces.open(created, KEYSPACE.revision);
+}
+
+/** Does nothing for a release without history. */
+async function writeHistory(kv: RheaClient, release: string, key: string): Promise<void> {
+  // The sources, which the release's client has loaded under the condition `rhea-source`.
+  const proto = (await import(pathToFileURL(join(release, "proto/src/index.ts")).href)) as {
+    policyCallsOf?: typeof policyCallsOf;
+  };
+  if (proto.policyCallsOf === undefined) return;
+  await proto.policyCallsOf(kv).set({ prefix: key, name: "kept", history: { versions: 10, maxAgeMs: TEN_YEARS_MS } });
+  for (const value of HISTORY.earlier) await kv.put(key, value);
 }
 
 /** Returns the folder to archive. */
@@ -40,6 +63,7 @@ async function record(folder: string, commit: string): Promise<string> {
   const rheactl = (...args: string[]) =>
     run(join(old, "cli/dist/bin/rheactl.js"), ["--pd", pd.address, ...args], { timeoutMs: WAIT_MS });
   const kv = await release.connect({ pd: [pd.address], timeoutMs: WAIT_MS });
+  await writeHistory(kv, old, HISTORY.keys[0]);
   await kv.putAll(ROWS.slice(0, ROWS.length / 2));
   // A restart makes LevelDB write a table.
   await first.store.process.stop("SIGTERM");
@@ -56,6 +80,7 @@ async function record(folder: string, commit: string): Promise<string> {
   store.process.kill("SIGSTOP");
   cpSync(engine, earlier, { recursive: true });
   store.process.kill("SIGCONT");
+  await writeHistory(kv, old, HISTORY.keys[1]);
   await kv.putAll(ROWS.slice(ROWS.length / 2));
   await kv.deleteRange(ROWS[FIRST_DELETED]?.key ?? "", "l");
   await kv.getSequence(SEQUENCE.key, SEQUENCE.step);

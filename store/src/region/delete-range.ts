@@ -122,6 +122,7 @@ async function deleteRows(
   for (const row of found) before?.add(row);
   const rows = found.map(({ key }) => deletion(key));
   const recorder = HistoryRecorder.for(region, entryCommand, () => found.map(({ key }) => key.slice(DATA.length)));
+  recorder?.addScanned(found);
   await recorder?.readAhead();
   const history = await recorder?.rowsInSlices(rows, null, entryCommand.pending?.sink);
   return (state) => {

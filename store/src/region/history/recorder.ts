@@ -4,7 +4,8 @@ import { TxnIntent, VERSION_ROWS_LEVEL, type Command, type Origin } from "@rhea/
 import { eachInSlices } from "../../base/time-slices.js";
 import { DATA, HISTORY, INTENTS } from "../../format/keys.js";
 import type { HistoryClock } from "../../format/region-record.js";
-import { valueIn } from "../../format/value-envelope.js";
+import { decodeEnvelope, valueIn } from "../../format/value-envelope.js";
+import type { KvEntry } from "../../kv/engine.js";
 import type { EntryCommand } from "../apply/read-entry.js";
 import type { Row } from "../apply/write-revision.js";
 import { ruleOf, writesOf } from "../commands/table.js";
@@ -61,11 +62,20 @@ export class HistoryRecorder {
     return origin === null ? undefined : new HistoryRecorder(region, origin, entryCommand.featureLevel, kept);
   }
 
+  /** Takes values that a scan has found, so that they are not read again, nor cached. Throws CORRUPTION. */
+  addScanned(rows: readonly KvEntry[]): void {
+    for (const { key, value } of rows) {
+      decodeEnvelope(key, value);
+      this.#ahead.set(key, value);
+    }
+  }
+
   /** Loads and verifies the keys' values and history rows, so that apply does not fail halfway. Throws CORRUPTION. */
   readAhead(onPause: (workedMs: number) => void = () => undefined): Promise<void> | undefined {
     const { overlay, env } = this.#region.context;
     const keys = [...new Set(this.#keys)].sort();
-    const engineKeys = [...keys.map((key) => DATA + key), ...keys.map((key) => HISTORY + key)];
+    const valueKeys = keys.map((key) => DATA + key).filter((key) => !this.#ahead.has(key));
+    const engineKeys = [...valueKeys, ...keys.map((key) => HISTORY + key)];
     const read = (key: string): void => {
       const envelope = verifiedRow(overlay, key);
       this.#readBytes += envelope?.length ?? 0;

@@ -80,7 +80,8 @@ export function encodeIndex(versions: readonly StoredVersion[]): Buffer {
 /** Completes a version of the index from its row. The index decides its time, and whether it still has its value. */
 export function withRow({ timeMs, isUnrecorded, value }: StoredVersion, row: Uint8Array): KeyVersion {
   const version = KeyVersion.decode(row);
-  [version.timeMs, version.isUnrecorded] = [timeMs, isUnrecorded];
+  version.timeMs = timeMs;
+  version.isUnrecorded = isUnrecorded;
   if (value === null) version.value = null;
   return version;
 }

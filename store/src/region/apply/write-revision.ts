@@ -39,7 +39,7 @@ export function writeRevision(
   region.recentWrites.onWrite(rows);
   region.intentWaits.onWrite(rows);
   const tracked = region.changedKeys.begin(region.revision);
-  for (const { key, envelope } of history === undefined ? rows : rows.concat(history)) {
+  for (const { key, envelope } of history === undefined || history.length === 0 ? rows : rows.concat(history)) {
     tracked?.add(key);
     region.context.overlay.put(key, envelope);
     if (state.intents.onWrite(key, envelope)) region.intentWaits.wake();

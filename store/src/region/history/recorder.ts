@@ -34,11 +34,15 @@ export function writtenKeys(command: Command, featureLevel: number): string[] {
 const lastWrites = (rows: readonly Row[]): readonly Row[] =>
   rows.length > 1 ? [...new Map(rows.map((row) => [row.key, row])).values()] : rows;
 
+/** The envelopes of a key's value and its history row. */
+type KeyRows = Readonly<Record<"value" | "history", Buffer | undefined>>;
+
 export class HistoryRecorder {
   #writtenBytes = 0;
   #readBytes = 0;
-  /** The rows that were read ahead and have not been used. Null: the row is absent. */
-  readonly #ahead = new Map<string, Buffer | null>();
+  /** By user key. Each serves once, because the rows are then written. */
+  readonly #ahead = new Map<string, KeyRows>();
+  #scanned: ReadonlyMap<string, Buffer> | undefined;
   readonly #region: Region;
   readonly #origin: Origin;
   readonly #featureLevel: number;
@@ -64,24 +68,22 @@ export class HistoryRecorder {
 
   /** Takes values that a scan has found, so that they are not read again, nor cached. Throws CORRUPTION. */
   addScanned(rows: readonly KvEntry[]): void {
-    for (const { key, value } of rows) {
-      decodeEnvelope(key, value);
-      this.#ahead.set(key, value);
-    }
+    for (const { key, value } of rows) decodeEnvelope(key, value);
+    this.#scanned = new Map(rows.map(({ key, value }) => [key, value]));
   }
 
   /** Loads and verifies the keys' values and history rows, so that apply does not fail halfway. Throws CORRUPTION. */
   readAhead(onPause: (workedMs: number) => void = () => undefined): Promise<void> | undefined {
     const { overlay, env } = this.#region.context;
     const keys = [...new Set(this.#keys)].sort();
-    const valueKeys = keys.map((key) => DATA + key).filter((key) => !this.#ahead.has(key));
-    const engineKeys = [...valueKeys, ...keys.map((key) => HISTORY + key)];
-    const read = (key: string): void => {
-      const envelope = verifiedRow(overlay, key);
-      this.#readBytes += envelope?.length ?? 0;
-      if (this.#readBytes <= MAX_ENTRY_BYTES) this.#ahead.set(key, envelope ?? null);
+    const [valueKeys, historyKeys] = [keys.map((key) => DATA + key), keys.map((key) => HISTORY + key)];
+    const read = (key: string, at: number): void => {
+      const rows = this.#read(valueKeys[at] ?? "", historyKeys[at] ?? "");
+      this.#readBytes += (rows.value?.length ?? 0) + (rows.history?.length ?? 0);
+      if (this.#readBytes <= MAX_ENTRY_BYTES) this.#ahead.set(key, rows);
     };
-    const readAll = (): Promise<void> | undefined => eachInSlices(env, engineKeys, read, onPause);
+    const readAll = (): Promise<void> | undefined => eachInSlices(env, keys, read, onPause);
+    const engineKeys = this.#scanned ? historyKeys : [...valueKeys, ...historyKeys];
     return overlay.prefetch(engineKeys, "high")?.then(readAll) ?? readAll();
   }
 
@@ -126,11 +128,13 @@ export class HistoryRecorder {
     const [key, isValue] = [row.key.slice(1), row.key.startsWith(DATA)];
     const retention = isValue || isPendingWrite(row) ? retentionOf(policies.at(key)) : undefined;
     if (retention === undefined) return;
+    const before = this.#ahead.get(key) ?? this.#read(DATA + key, HISTORY + key);
+    this.#ahead.delete(key);
     const write: KeyWrite = {
       key,
       retention,
-      stored: storedHistory(this.#take(HISTORY + key), time.timestamp),
-      current: currentValueOf(this.#take(isValue ? row.key : DATA + key), time.timestamp),
+      stored: storedHistory(before.history, time.timestamp),
+      current: currentValueOf(before.value, time.timestamp),
       next: isValue ? currentValueOf(row.envelope, time.timestamp) : undefined,
       kind: isValue ? (committed ? "resolve" : "write") : "intent",
       origin: committed ?? this.#origin,
@@ -148,12 +152,10 @@ export class HistoryRecorder {
     sink?.onValuesRead?.(bytes);
   }
 
-  /** A row that was read ahead serves once, because it is about to be written. */
-  #take(engineKey: string): Buffer | undefined {
-    const envelope = this.#ahead.get(engineKey);
-    if (envelope === undefined) return verifiedRow(this.#region.context.overlay, engineKey);
-    this.#ahead.delete(engineKey);
-    return envelope ?? undefined;
+  #read(valueKey: string, historyKey: string): KeyRows {
+    const { overlay } = this.#region.context;
+    const value = this.#scanned?.get(valueKey) ?? verifiedRow(overlay, valueKey);
+    return { value, history: verifiedRow(overlay, historyKey) };
   }
 }
 

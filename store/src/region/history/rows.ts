@@ -13,6 +13,9 @@ import { limitsOf, trim, type CurrentValue, type Retention } from "./versions.js
 
 export type Rows = Pick<KvEngine, "get">;
 
+/** Reused, because allocating it costs more than the rest of a write's index. */
+const USED_SLOTS = new Uint8Array(128);
+
 /** An engine key and its new envelope; undefined deletes it. */
 interface Row {
   readonly key: string;
@@ -41,8 +44,9 @@ export function storedHistory(envelope: Buffer | undefined, timestamp: number): 
 /** Completes a version from its row, if it has one. Throws CORRUPTION. */
 export function loadVersion(rows: Rows, key: string, version: StoredVersion): KeyVersion {
   if (version.slot === undefined) return version;
-  const envelope = verifiedRow(rows, versionRowKey(key, version.slot));
-  if (envelope !== undefined) return withRow(version, valueIn(envelope));
+  const rowKey = versionRowKey(key, version.slot);
+  const envelope = rows.get(rowKey);
+  if (envelope !== undefined) return withRow(version, decodeEnvelope(rowKey, envelope));
   throw new RheaError(
     "CORRUPTION",
     `a version of a key of length ${key.length} has no row; this peer must be replaced`,
@@ -75,9 +79,10 @@ export function applyLimits(
 export function historyRows(stored: Rows, key: string, history: StoredHistory, revision: number): Row[] {
   const rows: Row[] = [];
   const earlier = history.versions.slice(0, -1);
-  const isUsed = new Uint8Array(256);
+  const isUsed = USED_SLOTS.fill(0);
   for (const { slot } of earlier) if (slot !== undefined) isUsed[slot] = 1;
-  for (const [at, version] of earlier.entries()) {
+  for (let at = 0; at < earlier.length; at++) {
+    const version = earlier[at] as StoredVersion;
     if (version.slot !== undefined && (version.value !== null || version.bytes === 0)) continue;
     const { slot = isUsed.indexOf(0), kind, timeMs, value, isUnrecorded } = version;
     const [rowKey, bytes] = [versionRowKey(key, slot), toBytes(KeyVersion, loadVersion(stored, key, version))];

@@ -103,8 +103,9 @@ export function withCurrent(
 ): StoredHistory {
   const { sinceMs = Infinity, maxAgeMs = 0, gapEndMs = 0 } = retention ?? {};
   const history = stored ?? emptyHistory(current === undefined);
-  const checksum = current === undefined ? 0 : crc32(current.value);
   let last = history.versions.at(-1);
+  const isLast = history.maxAgeMs > 0 && last?.kind === CHANGE_PUT && last.revision === current?.revision;
+  const checksum = isLast ? history.checksum : current === undefined ? 0 : crc32(current.value);
   if ((last?.kind === CHANGE_PUT) !== (current !== undefined) || checksum !== history.checksum) {
     // It was made before history was kept, unless a restore or a failover has lost its version.
     const latestMs = gapEndMs > history.updatedMs ? Math.min(gapEndMs, nowMs) : nowMs;

@@ -92,7 +92,10 @@ async function* completeHistories(point: MaterializedPoint): Batches<Materialize
   }
 }
 
-/** Drops what the key's history at the newest point has purged. If it has none there, all earlier versions are gone. */
+/**
+ * Drops the values that were purged or had aged out by the newest point. If the key has no history there, all its
+ * earlier versions are gone.
+ */
 function dropPurged(history: StoredHistory, newest: MaterializedRow | undefined): void {
   const { versions } = history;
   if (newest === undefined) {
@@ -100,7 +103,8 @@ function dropPurged(history: StoredHistory, newest: MaterializedRow | undefined)
     history.wasAbsent = false;
     return;
   }
-  const purgedMs = purgedUntilMs(decodeStoredHistory(newest.value));
+  const later = decodeStoredHistory(newest.value);
+  const purgedMs = Math.max(purgedUntilMs(later), later.maxAgeMs === 0 ? 0 : later.updatedMs - later.maxAgeMs);
   for (const [at, version] of versions.entries())
     if ((versions[at + 1]?.timeMs ?? Infinity) <= purgedMs) version.value = null;
   history.purgedMs = Math.max(history.purgedMs, Math.min(purgedMs, history.updatedMs));

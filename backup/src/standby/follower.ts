@@ -4,7 +4,7 @@
  */
 import { timestampParts } from "@rhea/client";
 import { RheaError, sleep, type KeyRange } from "@rhea/common";
-import { engineRange, rowPrefixes, type ClusterConfigInit } from "@rhea/proto";
+import { ROW_KINDS, VERSION_ROWS_LEVEL, engineRange, rowPrefixes, type ClusterConfigInit } from "@rhea/proto";
 import type { AgentOptions } from "../agent/agent.js";
 import { listHeads, listSegmentFrom } from "../repository/chain.js";
 import { earliestTimeOf } from "../repository/data-order.js";
@@ -180,6 +180,7 @@ export class Follower {
         // The point is at least this old, so no key expires earlier than on the primary.
         const nowMs = (key: string): number => regionTimeAt(point.ranges, key) + env.clock.monotonicMs() - beganMs;
         for (const kind of ARCHIVED_KINDS) {
+          if (kind === ROW_KINDS.versions.prefix && featureLevel < VERSION_ROWS_LEVEL) continue;
           const replaced = unionOf([...rows.layer.deletedRanges, ...copied.map((range) => engineRange(kind, range))]);
           const mirror = (part: KeyRange): Promise<void> => {
             const range = engineRange(kind, part);

@@ -81,17 +81,19 @@ describe("the versions of keys @slow", function () {
     assert.deepEqual(await rowsOf(cluster), ["ht/a"]);
   });
 
-  it("stay purged in a restore of an earlier point", async () => {
+  it("stay gone in a restore of an earlier point", async () => {
     const [source, target] = [await start(1, 1), await start(2, 2)];
     const finish = <T>(call: Promise<T>) => finishCall(source.cluster, LIMIT_MS, call);
     const policies = policyCallsOf(source.kv);
-    const keys = ["t/kept", "t/purged", "u/offboarded"];
-    for (const prefix of ["t/", "u/"]) await finish(policies.set({ prefix, name: "t", history: HISTORY }));
+    const keys = ["t/kept", "t/purged", "u/offboarded", "v/aged"];
+    for (const prefix of ["t/", "u/", "v/"]) await finish(policies.set({ prefix, name: "t", history: HISTORY }));
     for (const value of ["secret", "fresh"]) await finish(source.kv.putAll(keys.map((key) => ({ key, value }))));
     const repository = await backUp(source);
     const [{ id } = assert.fail()] = await listPoints(repository.store);
     await finish(policies.set({ prefix: "u/", name: "t" }));
-    await finish(source.kv.purgeHistory(keys.slice(1)));
+    await finish(source.kv.purgeHistory(keys.slice(1, 3)));
+    await finish(policies.set({ prefix: "v/", name: "t", history: { ...HISTORY, maxAgeMs: 1_000 } }));
+    await source.cluster.queue.runUntil(source.cluster.queue.nowMs + 15_000);
     // The purged version itself is trimmed by then.
     for (let at = 0; at < HISTORY.versions; at++) await finish(source.kv.put("t/purged", `${at}`));
     await restoreInto(target, await backUp(source, repository), { id });
@@ -102,7 +104,7 @@ describe("the versions of keys @slow", function () {
     );
     assert.deepEqual(
       histories.map((versions) => versions.map(({ value }) => value?.toString())),
-      [["fresh", "secret"], ["fresh", undefined], ["fresh"]],
+      [["fresh", "secret"], ["fresh", undefined], ["fresh"], ["fresh", undefined]],
     );
   });
 

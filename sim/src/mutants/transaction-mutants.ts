@@ -32,7 +32,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: "readsIgnoreIntents",
     file: "store/src/region/transactions/conflicts.ts",
-    find: "if (read.stale || rule?.rows !== DATA) return NOTHING;",
+    find: "if ((read.stale && read.atMs === null) || rule?.rows !== DATA) return NOTHING;",
     replace: "return NOTHING;",
     breaks: "a read misses a committed transaction whose intent is unresolved",
     caughtWithin: 100,

@@ -93,7 +93,7 @@ export const readAccess = (read: Read): Access => ({ ...keysOfRead(read), isRead
 
 function keysOfRead(read: Read): Access {
   const rule = readRuleOf(read);
-  if (read.stale || rule?.rows !== DATA) return NOTHING;
+  if ((read.stale && read.atMs === null) || rule?.rows !== DATA) return NOTHING;
   // Only a watch that starts now waits: it must not report a transaction that has already been acknowledged.
   if (read.kind === ReadKind.READ_CHANGES && read.changes?.from) return NOTHING;
   return rule.keys === "range" ? ofRange(read) : ofKeys(rule.keys === "key" ? [read.key] : read.keys);

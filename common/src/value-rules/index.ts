@@ -4,5 +4,6 @@
  */
 export { areBasicRules } from "./basic-rules.js";
 export { keyPatternProblem } from "./key-pattern.js";
+export { RuleCache } from "./rule-cache.js";
 export { MAX_SCHEMA_BYTES, compileRules, type CheckCost, type ValueRules } from "./rules.js";
 export { storedSchema } from "./stored-schema.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { areBasicRules, compileRules, keyPatternProblem, storedSchema } from "./index.js";
+import { RuleCache, areBasicRules, compileRules, keyPatternProblem, storedSchema } from "./index.js";
 
 /** A schema that is a string is the text of a file. */
 const rulesOf = (schema: object | string, keys = "*", isYaml = false) =>
@@ -169,6 +169,15 @@ describe("rules for values", () => {
     assert.match(keyPatternProblem("app", "limit")!, /"applimit"/);
     for (const keys of ["*", "**", "db.*", "a/**", "*/limit", "a b", "c++"])
       assert.equal(keyPatternProblem("app/", keys), undefined, keys);
+  });
+
+  it("are compiled once for all copies of a policy, within a bound on memory", () => {
+    const copy = (schema: string) => ({ rules: [{ keys: "*", schema }] });
+    const cache = new RuleCache(new RuleCache().of(copy("{}")).bytes);
+    const first = cache.of(copy("{}"));
+    assert.equal(cache.of(copy("{}")), first);
+    cache.of(copy("true"));
+    assert.notEqual(cache.of(copy("{}")), first);
   });
 
   it("tell those that stores of level 14 enforce", () => {

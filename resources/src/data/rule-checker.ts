@@ -1,6 +1,6 @@
 /** Checks the declared and the existing values of one RheaData against its rules, at a bounded cost. */
 import { RheaError, sleep, type Environment } from "@rhea/common";
-import { compileRules, type ValueRules } from "@rhea/common/value-rules";
+import { RuleCache } from "@rhea/common/value-rules";
 import type { DataRuleViolations } from "../index.js";
 import type { Declaration } from "./declaration.js";
 import type { Rule } from "./policy.js";
@@ -16,11 +16,12 @@ const PAUSE_RATIO = 4;
 const CLEAN_RECHECK_MS = 600_000;
 const SHOWN_KEYS = 10;
 const NONE: DataRuleViolations = { count: 0, keys: [] };
+/** Shared by all objects, so that teams' schemas cannot fill the operator's memory. */
+const COMPILED = new RuleCache();
 
 /** The state for one list of rules. */
 interface Audit {
-  readonly id: string;
-  readonly rules: ValueRules;
+  readonly policy: { readonly rules: readonly Rule[] };
   /** The scan in progress: the key at which it continues, and what it has found. */
   scan?: { readonly start: Buffer; readonly found: DataRuleViolations } | undefined;
   finished?: { readonly atMs: number; readonly found: DataRuleViolations };
@@ -48,16 +49,15 @@ export class RuleChecker {
   /** Refuses an invalid schema, and a declared value that breaks a rule. */
   async refusalOf(prefix: string, { entries, policy }: Declaration): Promise<Refusal | undefined> {
     if (policy.rules.length === 0) return undefined;
-    let rules: ValueRules;
     try {
-      ({ rules } = await this.#auditOf(policy.rules));
+      await this.#auditOf(policy.rules);
     } catch (error) {
       const { code, message } = RheaError.from(error);
       if (code !== "INVALID_ARGUMENT") throw error;
       return refusal("InvalidPolicy", message);
     }
     for (const [key, { value, isSecret, origin }] of entries) {
-      const found = await this.#paced(() => rules.violation(key.slice(prefix.length), value));
+      const found = await this.#paced(() => COMPILED.of(policy).violation(key.slice(prefix.length), value));
       if (found === undefined) continue;
       const message = `key ${JSON.stringify(key)} of ${origin} breaks rule ${JSON.stringify(found.pattern)}`;
       // A reason can name the properties of a value.
@@ -85,7 +85,7 @@ export class RuleChecker {
       }
       bytes += value.length;
       const name = key.toString();
-      const broken = await this.#paced(() => audit.rules.violation(name.slice(prefix.length), value));
+      const broken = await this.#paced(() => COMPILED.of(audit.policy).violation(name.slice(prefix.length), value));
       if (broken === undefined || ignored?.has(name) === true) continue;
       const shown = [...found.keys, { key: name, rule: broken.pattern }].slice(0, SHOWN_KEYS);
       found = { count: found.count + 1, keys: shown };
@@ -100,9 +100,10 @@ export class RuleChecker {
   }
 
   async #auditOf(rules: readonly Rule[]): Promise<Audit> {
-    const id = JSON.stringify(rules);
-    if (this.#audit?.id !== id) this.#audit = { id, rules: await this.#paced(() => compileRules(rules)) };
-    return this.#audit;
+    const policy = { rules };
+    if (this.#audit !== undefined && COMPILED.idOf(this.#audit.policy) === COMPILED.idOf(policy)) return this.#audit;
+    await this.#paced(() => COMPILED.of(policy));
+    return (this.#audit = { policy });
   }
 
   async #paced<T>(work: () => T): Promise<T> {

@@ -3,7 +3,6 @@ import { Command, CommandKind, KeyPolicy, PolicyParts, toBytes, type CommandInit
 import { encodeEnvelope } from "../../format/value-envelope.js";
 import { PolicyEnforcer } from "./enforcer.js";
 import { PolicyIndex } from "./policy-index.js";
-import { RuleCache } from "./rule-cache.js";
 
 const bytes = (text: string) => Buffer.from(text);
 const SENDER = { user: 1, name: "", inventories: [], isRestore: false };
@@ -58,15 +57,6 @@ describe("the check of values against rules", () => {
     assert.equal(set('{"format":"uri"}', 15), undefined);
     assert.equal(set('{"maximum":1}', 14), undefined);
     assert.equal(set('{"minContains":1,"contains":{}}', 14), undefined);
-  });
-
-  it("compiles the copies of a policy once, and bounds their memory", () => {
-    const copy = (schema: string) => KeyPolicy.decode(toBytes(KeyPolicy, policyWith(schema)));
-    const cache = new RuleCache(new RuleCache().of(copy("{}")).bytes);
-    const first = cache.of(copy("{}"));
-    assert.equal(cache.of(copy("{}")), first);
-    cache.of(copy("true"));
-    assert.notEqual(cache.of(copy("{}")), first);
   });
 
   it("accepts no write while a policy is damaged", () => {

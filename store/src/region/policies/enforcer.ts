@@ -3,14 +3,13 @@
  * write. Apply checks nothing, so replicas need not agree on what a schema means.
  */
 import { RheaError, TokenBucket, fromLatin1, isInRange, quoteKey, toLatin1, type Clock } from "@rhea/common";
-import { areBasicRules, type CheckCost, type ValueRules } from "@rhea/common/value-rules";
+import { RuleCache, areBasicRules, type CheckCost, type ValueRules } from "@rhea/common/value-rules";
 import { CommandKind, FULL_RULES_LEVEL, inventoryKey } from "@rhea/proto";
 import type { Command, KeyPolicy, WriteSender } from "@rhea/proto";
 import { policyIn } from "../commands/policies.js";
 import { writesOf } from "../commands/table.js";
 import type { Write } from "../commands/writes.js";
 import type { Part, ReadonlyPolicies } from "./policy-index.js";
-import { RuleCache } from "./rule-cache.js";
 
 /** A token is a millisecond of checking, so one user takes at most a fifth of the store's time. */
 const TIME_LIMIT = { burst: 200, msPerToken: 5 } as const;

@@ -1,14 +1,17 @@
-/** A store's compiled rules. Every region has its own copy of a policy, and all of them share one entry. */
+/** The compiled rules of a process. Every region has its own copy of a policy, and all of them share one entry. */
 import { hash } from "node:crypto";
-import { compileRules, type ValueRules } from "@rhea/common/value-rules";
-import type { KeyPolicy } from "@rhea/proto";
+import { compileRules, type ValueRule, type ValueRules } from "./rules.js";
+
+interface Policy {
+  readonly rules: readonly ValueRule[];
+}
 
 /** A schema of 256 KiB takes about 4 MiB, and a small one a few KiB. */
 const MAX_BYTES = 64 << 20;
 
 /** Beyond its size it drops the oldest entries, which are compiled again when a value needs them. */
 export class RuleCache {
-  readonly #ids = new WeakMap<KeyPolicy, string>();
+  readonly #ids = new WeakMap<Policy, string>();
   readonly #compiled = new Map<string, ValueRules>();
   readonly #maxBytes: number;
   #bytes = 0;
@@ -18,14 +21,14 @@ export class RuleCache {
   }
 
   /** The same for policies with the same rules. */
-  idOf(policy: KeyPolicy): string {
+  idOf(policy: Policy): string {
     return this.#ids.getOrInsertComputed(policy, ({ rules }) =>
       hash("sha256", JSON.stringify(rules.map(({ keys, schema }) => [keys, schema]))),
     );
   }
 
   /** Throws INVALID_ARGUMENT for an invalid schema. */
-  of(policy: KeyPolicy): ValueRules {
+  of(policy: Policy): ValueRules {
     const id = this.idOf(policy);
     const known = this.#compiled.get(id);
     if (known !== undefined) return known;

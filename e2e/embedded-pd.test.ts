@@ -151,7 +151,7 @@ describe("an embedded node under PD", function () {
     assert.deepEqual([moved.storeId, String(await moved.get("a"))], [node.storeId, "1"]);
   });
 
-  it("refuses a folder of the other mode untouched, and the README's program moves its keys @long", async () => {
+  it("refuses a folder of the other mode untouched, and an export moves its keys @long", async () => {
     await startPd();
     const [old, fresh] = [await start(0, FAKE), await start(1)];
     await Promise.all([old.put("a", "1"), old.put("b", "2", { ttlMs: 3_600_000 }), old.getSequence("n", 7)]);

@@ -266,6 +266,10 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     covers: ["rollback"],
     excused: all([...NATIVE_ACCESS, ...NATIVE_NUMBERS, ...KEYSPACE], "it is an ordinary transaction of its caller"),
   },
+  "an atomic import": {
+    covers: ["import --atomic"],
+    excused: all([...NATIVE_ACCESS, ...NATIVE_NUMBERS, ...KEYSPACE], "it edits values in an ordinary transaction"),
+  },
   "a migration from a running etcd": {
     covers: ["keyspace import", "keyspace cutover"],
     excused: {

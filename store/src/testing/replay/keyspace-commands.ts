@@ -64,7 +64,9 @@ const STEPS: readonly Step[] = [
   ["revokeRole", ROOT_ROLE],
   ["deleteRole", named("r")],
   ["deleteUser", named("u")],
-  manage(KeyspaceAction.KEYSPACE_DELETE),
+  manage(KeyspaceAction.KEYSPACE_CREATE, { id: 2, replacesId: 1, forLoading: true, keepsAuth: true }),
+  ["sweep"],
+  manage(KeyspaceAction.KEYSPACE_DELETE, { id: 2 }),
   ["sweep"],
 ];
 

@@ -81,7 +81,7 @@ async function counters(log: Recorder): Promise<void> {
   await log.call("raiseSequences", { kind: Kind.CMD_RAISE_SEQUENCES, entries: [{ key, value: encodeSequence(50) }] });
   await log.call("raise", {
     kind: Kind.CMD_RAISE,
-    value: toBytes(Raise, { revision: 1_000, sequenceFloor: 7, sequenceMargin: 100 }),
+    value: toBytes(Raise, { revision: 1_000, sequenceFloor: 7, sequenceMargin: 100, repeatsBefore: 1_000 }),
   });
   await log.call("getSequence from the floor", { kind: Kind.CMD_GET_SEQUENCE, key: bytes("b"), step: 1 });
   await log.call("resetSequence below the floor", { kind: Kind.CMD_RESET_SEQUENCE, key });

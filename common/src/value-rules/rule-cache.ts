@@ -27,6 +27,10 @@ export class RuleCache {
     );
   }
 
+  has(id: string): boolean {
+    return this.#compiled.has(id);
+  }
+
   /** Throws INVALID_ARGUMENT for an invalid schema. */
   of(policy: Policy): ValueRules {
     const id = this.idOf(policy);

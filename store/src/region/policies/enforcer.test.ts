@@ -9,7 +9,7 @@ const SENDER = { user: 1, name: "", inventories: [], isRestore: false };
 const policyWith = (schema: string) => ({ prefix: "a", name: "n", rules: [{ keys: "*", schema }] });
 
 /** Each check takes `time.stepMs`. */
-function setUp(schema = "true") {
+function setUp(schema = "true", value = `[${"1,".repeat(100)}1]`) {
   const time = { nowMs: 0, stepMs: 0, reads: 0 };
   const monotonicMs = () => (time.nowMs += ++time.reads % 2 === 0 ? time.stepMs : 0);
   const [enforcer, policies] = [new PolicyEnforcer({ monotonicMs, wallMs: () => 0 }), new PolicyIndex()];
@@ -17,7 +17,7 @@ function setUp(schema = "true") {
   const parts = toBytes(PolicyParts, { parts: [{ policy, key: bytes("a"), endKey: bytes("b") }] });
   const envelope = encodeEnvelope("pa", parts, 1);
   policies.onWrite("pa", envelope);
-  const put = Command.decode(toBytes(Command, { kind: CommandKind.CMD_PUT, key: bytes("a"), value: bytes("1") }));
+  const put = Command.decode(toBytes(Command, { kind: CommandKind.CMD_PUT, key: bytes("a"), value: bytes(value) }));
   const codeFor = (user: number) => {
     time.reads = 0;
     return enforcer.refusal(policies, put, { ...SENDER, user }, 15)?.code;
@@ -34,6 +34,12 @@ describe("the check of values against rules", () => {
     assert.deepEqual([1, 1, 1, 1, 2].map(codeFor), [undefined, undefined, undefined, "SERVER_BUSY", undefined]);
     time.nowMs += 1_000;
     assert.equal(codeFor(1), undefined);
+  });
+
+  it("never throttles small values, however many", () => {
+    const { time, codeFor } = setUp("true", "1");
+    time.stepMs = 100;
+    assert.deepEqual(new Set([1, 1, 1, 1, 1, 1].map(codeFor)), new Set([undefined]));
   });
 
   it("does not charge a user for a pause of the process", () => {

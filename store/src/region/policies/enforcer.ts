@@ -14,6 +14,8 @@ import type { Part, ReadonlyPolicies } from "./policy-index.js";
 /** A token is a millisecond of checking, so one user takes at most a fifth of the store's time. */
 const TIME_LIMIT = { burst: 200, msPerToken: 5 } as const;
 const NON_ASCII = /[\x80-\xff]/;
+/** A check this small costs less than the rest of its write, which admission control already limits. */
+const FREE_STEPS = 256;
 const BUSY_RETRY_MS = 250;
 /** Bounds what one command may have to compile. */
 const WRITE_RULE_BYTES = 16 << 20;
@@ -43,11 +45,12 @@ interface Scope {
 /** The check of one command. */
 interface Check extends CheckCost {
   readonly writer: WriteSender;
-  /** Set once it needs a rule. */
+  /** Set once it needs a rule, unless it turns out to be free. */
   startMs: number | undefined;
   /** The lists of rules that it has used, and their memory. */
   readonly ruleIds: string[];
   ruleBytes: number;
+  hasCompiled: boolean;
 }
 
 export class PolicyEnforcer {
@@ -70,13 +73,14 @@ export class PolicyEnforcer {
   ): RheaError | undefined {
     const setsPolicy = command.kind === CommandKind.CMD_SET_POLICY;
     if (!setsPolicy && (policies.isEmpty || writer.isRestore)) return undefined;
-    const check: Check = { writer, steps: 0, startMs: undefined, ruleIds: [], ruleBytes: 0 };
+    const check: Check = { writer, steps: 0, startMs: undefined, ruleIds: [], ruleBytes: 0, hasCompiled: setsPolicy };
     try {
       if (setsPolicy) this.#checkNewPolicy({ policies, featureLevel }, policyIn(command), check);
       for (const write of writesOf(command)) {
         const refusal = this.#refusalOfWrite(policies, write, check);
         if (refusal !== undefined) return refusal;
       }
+      if (check.steps <= FREE_STEPS && !check.hasCompiled) check.startMs = undefined;
       return undefined;
     } catch (error) {
       return RheaError.from(error);
@@ -160,6 +164,7 @@ export class PolicyEnforcer {
     if (check.ruleIds.includes(id)) return this.#rules.of(policy);
     if (check.ruleBytes > WRITE_RULE_BYTES)
       throw new RheaError("BATCH_TOO_LARGE", "these keys are under too many large schemas: write fewer at once");
+    check.hasCompiled ||= !this.#rules.has(id);
     const rules = this.#rules.of(policy);
     check.ruleIds.push(id);
     check.ruleBytes += rules.bytes;

@@ -6,8 +6,8 @@ import { RheaError, type Clock } from "@rhea/common";
 import { checkKeyHistory, type PastRead, type RecordedWrite, type Version } from "./check.js";
 import type { KeyHistoryClient } from "./client.js";
 
-/** The prefix needs a policy with these limits. */
-export const KEY_HISTORY_LIMITS = { versions: 100, maxAgeMs: 86_400_000 } as const;
+/** The prefix needs a policy with these limits. No clock may be off by that age. */
+export const KEY_HISTORY_LIMITS = { versions: 100, maxAgeMs: 30 * 86_400_000 } as const;
 
 /** A write and its expiry make two versions, so a key is left before any of its versions is trimmed. */
 const WRITES_PER_KEY = KEY_HISTORY_LIMITS.versions / 2 - 1;

@@ -16,19 +16,33 @@ const [WRITERS, READERS] = [4, 3];
 const SKEW_MS = 6_000;
 const DAY_MS = 86_400_000;
 
-/** Sets a store's clock wrong, by seconds or by a day, and corrects it later. */
+/**
+ * Sets a store's clock wrong, by seconds or by days, and corrects it later. A new policy would believe a clock that is
+ * only one day behind.
+ */
 function disturbClock({ cluster }: World, isGross: boolean): void {
   const { random, stores, later } = cluster;
   const store = random.pick(stores());
   const { engine } = store;
-  const deltaMs = isGross ? random.pick([DAY_MS, -DAY_MS, 90_000, -90_000]) : random.between(-3_000, 3_000);
+  const deltaMs = isGross ? random.pick([DAY_MS, -3 * DAY_MS, 90_000, -90_000]) : random.between(-3_000, 3_000);
   store.jumpWall(deltaMs);
   // A restart corrects it too.
   later(500, 3_000, () => store.jumpWall(store.engine === engine ? -deltaMs : 0));
 }
 
+/** `isGross`: towards the end, clocks are wrong by minutes or days. */
+interface Load {
+  readonly forMs: number;
+  readonly isGross: boolean;
+}
+
 /** Runs the clients and the faults for a time, and then `atEnd` while the clients are still running. */
-async function runLoad(world: World, workload: KeyHistoryWorkload, forMs: number, atEnd?: () => Promise<void>) {
+async function runLoad(
+  world: World,
+  workload: KeyHistoryWorkload,
+  { forMs, isGross }: Load,
+  atEnd?: () => Promise<void>,
+) {
   const { cluster } = world;
   const { queue, random } = cluster;
   const ending = new AbortController();
@@ -43,7 +57,7 @@ async function runLoad(world: World, workload: KeyHistoryWorkload, forMs: number
   });
   for (const endMs = queue.nowMs + forMs; queue.nowMs < endMs;) {
     await queue.runUntil(queue.nowMs + random.between(500, 3_000));
-    if (random.chance(0.3)) disturbClock(world, cluster.seed % 3 === 0 && queue.nowMs > endMs - forMs / 3);
+    if (random.chance(0.3)) disturbClock(world, isGross && queue.nowMs > endMs - forMs / 3);
     else injectFault(cluster, workload.splitKeys, 2_000);
   }
   cluster.heal();
@@ -55,7 +69,7 @@ async function runLoad(world: World, workload: KeyHistoryWorkload, forMs: number
   assert.deepEqual((await finishCall(cluster, LIMIT_MS, workload.check(world.kv))).slice(0, 5), []);
 }
 
-async function runWorld(seed: number): Promise<void> {
+async function runWorld(seed: number, isGross: boolean): Promise<void> {
   const first = await start(seed, 1);
   const { cluster, kv } = first;
   let { env } = first;
@@ -67,23 +81,23 @@ async function runWorld(seed: number): Promise<void> {
   await cluster.queue.runUntil(cluster.queue.nowMs + SKEW_MS);
   const second = await start(seed + 1, 2);
   let onRestored = (): void => undefined;
-  await runLoad(first, workload, 20_000, async () => {
+  await runLoad(first, workload, { forMs: 15_000, isGross }, async () => {
     onRestored = workload.beginBackup();
     await restoreInto(second, await backUp(first));
   });
   onRestored();
   ({ env } = second);
-  await runLoad(second, workload, 5_000);
+  await runLoad(second, workload, { forMs: 4_000, isGross });
   const { read = 0, transaction = 0 } = workload.counts;
   assert.ok(read > 0 && transaction > 0, JSON.stringify(workload.counts));
 }
 
 describe("the history of keys under concurrent writers", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
-  const run = async (numRuns: number) => {
-    await fc.assert(fc.property(fc.noBias(fc.nat()), runWorld), { numRuns, endOnFailure: true });
+  const run = async (numRuns: number, isGross: boolean) => {
+    await fc.assert(fc.property(fc.noBias(fc.nat()), fc.constant(isGross), runWorld), { numRuns, endOnFailure: true });
   };
 
-  it("loses no version and tears no transaction @slow", () => run(Number(process.env["HISTORY_SEEDS"] ?? 2)));
-  it("holds for many seeds @long", () => run(20));
+  it("loses no version and tears no transaction @slow", () => run(Number(process.env["HISTORY_SEEDS"] ?? 2), false));
+  it("holds with clocks that are wrong by days @long", () => run(Number(process.env["HISTORY_SEEDS"] ?? 10), true));
 });

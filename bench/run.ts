@@ -33,6 +33,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   "check-perf": () => import("./check-perf.js"),
   migration: () => import("./migration.js"),
   gateway: () => import("./gateway.js"),
+  logins: () => import("./logins.js"),
   jobs: () => import("./jobs.js"),
   tenants: () => import("./tenants.js"),
   usage: () => import("./usage.js"),

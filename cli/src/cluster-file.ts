@@ -8,6 +8,7 @@ import { RheaError, credentialsDirOf, decodeText, pdEndpointsOf, tlsFiles, type 
 import { expandHome, readTextFile } from "@rhea/common/env-node";
 import { POD_CREDENTIALS } from "@rhea/common/kubernetes";
 import type { Target } from "./environment.js";
+import { namedGateway, savedGateway, type GatewaySearch } from "./login/find-gateway.js";
 
 const FILE = "cluster.json";
 const DATA_DIR = ".rhea";
@@ -19,7 +20,7 @@ export interface FoundCluster extends Omit<Target, "dial" | "timeoutMs"> {
 }
 
 /** The inputs of cluster discovery. */
-export interface ClusterSearch {
+export interface ClusterSearch extends GatewaySearch {
   /** `--pd`: addresses separated by commas. */
   readonly pd?: string | undefined;
   /** `--stores`: comma-separated addresses. */
@@ -29,11 +30,7 @@ export interface ClusterSearch {
   /** `--data-dir`: the data directory of an `npm start`. */
   readonly dataDir?: string | undefined;
   readonly clusterId?: number | undefined;
-  /** `--ca-file`, `--cert-file`, `--key-file`. */
-  readonly tls?: { readonly [Name in keyof TlsFiles]?: string | undefined } | undefined;
-  readonly cwd: string;
   readonly projectRoot: string;
-  readonly env: Readonly<Record<string, string | undefined>>;
 }
 
 const resolvePath = (from: string, path: string): string => resolve(from, expandHome(path, from));
@@ -207,12 +204,28 @@ function fromVariables(search: ClusterSearch): FoundCluster | undefined {
   return { ...secret, pd: splitAddresses(pd, "RHEA_PD"), stores: [], clusterId, source: "RHEA_PD" };
 }
 
-function fromDirectories({ cwd, projectRoot }: ClusterSearch): FoundCluster {
+/** A flag that names the cluster's own servers wins over the variables of a login. */
+function fromGatewayFlags(search: ClusterSearch): FoundCluster | undefined {
+  const { pd, stores, clusterFile, dataDir, gatewayUrl, tokenFile, user } = search;
+  if ((pd ?? stores ?? clusterFile ?? dataDir) === undefined) return through(namedGateway(search));
+  if ((gatewayUrl ?? tokenFile ?? user) === undefined) return undefined;
+  const others = "--pd, --stores, --cluster-file or --data-dir";
+  throw new RheaError("INVALID_ARGUMENT", `--gateway-url, --token-file and --user cannot be used with ${others}`);
+}
+
+function through(gateway: Target["gateway"]): FoundCluster | undefined {
+  return gateway && { pd: [], stores: [], gateway, source: gateway.url };
+}
+
+function fromDirectories(search: ClusterSearch, hasTls: boolean): FoundCluster {
+  const { cwd, projectRoot } = search;
   const dataDirs = [...ancestors(cwd), projectRoot].map((directory) => join(directory, DATA_DIR));
   for (const directory of [...dataDirs, POD_CREDENTIALS]) {
     const found = readClusterFile(join(directory, FILE));
     if (found !== undefined) return found;
   }
+  const saved = hasTls ? undefined : through(savedGateway(search));
+  if (saved !== undefined) return saved;
   throw new RheaError(
     "INVALID_ARGUMENT",
     `no cluster found: there is no ${DATA_DIR}/${FILE} in this folder or above; start a cluster with ${START_COMMAND}, set RHEA_CREDENTIALS_DIR or RHEA_PD=host:port, or pass --pd host:port or --cluster-file PATH`,
@@ -220,14 +233,16 @@ function fromDirectories({ cwd, projectRoot }: ClusterSearch): FoundCluster {
 }
 
 /**
- * Order: `--pd`; `--stores`; `--cluster-file`; `--data-dir`; RHEA_ENDPOINTS; RHEA_CLUSTER_FILE; RHEA_PD (with
+ * Order: a gateway that is named; `--pd`; `--stores`; `--cluster-file`; `--data-dir`; RHEA_ENDPOINTS; RHEA_CLUSTER_FILE; RHEA_PD (with
  * RHEA_CLUSTER_ID); RHEA_CREDENTIALS_DIR; `.rhea/cluster.json` in the working directory, its parents and the project; a
- * Secret at /var/run/rhea. A source of addresses alone takes the rest from RHEA_CREDENTIALS_DIR. A given `--cluster-id`
+ * Secret at /var/run/rhea; the saved login. A source of addresses alone takes the rest from RHEA_CREDENTIALS_DIR. A given `--cluster-id`
  * wins over any source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when
  * nothing is found, INVALID_CONFIG for a broken file or a wrong variable.
  */
 export function findCluster(search: ClusterSearch): FoundCluster {
-  const explicit = explicitTls(search);
-  const found = fromFlags(search, explicit.tls !== undefined) ?? fromVariables(search) ?? fromDirectories(search);
+  const named = fromGatewayFlags(search);
+  const explicit = named === undefined ? explicitTls(search) : {};
+  const hasTls = explicit.tls !== undefined;
+  const found = named ?? fromFlags(search, hasTls) ?? fromVariables(search) ?? fromDirectories(search, hasTls);
   return { ...found, clusterId: search.clusterId ?? found.clusterId, ...explicit };
 }

@@ -1,7 +1,7 @@
 /** The injected dependencies of `rheactl`, so that tests can run it without a process, a terminal or a cluster. */
 import type { Readable, Writable } from "node:stream";
 import type { Admin, RheaClient } from "@rhea/client";
-import type { TlsFiles } from "@rhea/common";
+import type { GatewayOptions, TlsFiles } from "@rhea/common";
 import type { DashboardOptions } from "@rhea/dashboard";
 import type * as OfflineCommands from "./offline/index.js";
 import type { OutputFormat } from "./output.js";
@@ -19,6 +19,8 @@ export interface Target {
   readonly tls?: TlsFiles | undefined;
   /** The address to really connect to, of a tunnel; absent: the address itself. */
   readonly dial?: ((address: string) => string) | undefined;
+  /** Takes the place of `pd`, `stores`, `tls` and `dial`. */
+  readonly gateway?: GatewayOptions | undefined;
   readonly timeoutMs: number;
   /** As the client's option; absent: its default. */
   readonly maxOutstanding?: number;

@@ -111,6 +111,7 @@ export async function expandPaths(command: Command, cwd: string): Promise<void> 
 /** The flags of `rheactl` that were given to choose a cluster or connect to it. */
 function explicitConnectionFlags(program: Command): string[] {
   const names = ["pd", "stores", "cluster-file", "data-dir", "cluster-id", "ca-file", "cert-file", "key-file"];
+  names.push("gateway-url", "token-file", "user");
   return program.options
     .filter((option) => names.includes(option.name()) && program.getOptionValue(option.attributeName()) !== undefined)
     .map((option) => `--${option.name()}`);

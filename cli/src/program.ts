@@ -33,6 +33,7 @@ import { addHistoryCommands, atOption } from "./history-program.js";
 import { addImportExportCommands } from "./import-export-program.js";
 import { addKeyspaceCommands } from "./keyspace-program.js";
 import { warn } from "./diagnostics.js";
+import { addLoginCommands } from "./login-program.js";
 import { addOfflineCommands } from "./offline-program.js";
 import type { OutputFormat } from "./output.js";
 import { addRestoreCommand } from "./restore-program.js";
@@ -47,6 +48,9 @@ interface GlobalOptions {
   readonly caFile?: string;
   readonly certFile?: string;
   readonly keyFile?: string;
+  readonly gatewayUrl?: string;
+  readonly tokenFile?: string;
+  readonly user?: string;
   readonly timeout: string;
   readonly output: OutputFormat;
   readonly progress?: boolean;
@@ -58,11 +62,11 @@ async function runCommand(
   options: GlobalOptions,
   command: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
-  const { pd, stores, clusterFile, dataDir, caFile, certFile, keyFile, output } = options;
+  const { caFile, certFile, keyFile, output } = options;
   const timeoutMs = durationMs(options.timeout, "--timeout");
   const clusterId = optionalNumber(options.clusterId, "--cluster-id");
   const target = async (): Promise<Target> => {
-    const search = { ...cli, pd, stores, clusterFile, dataDir, clusterId, tls: { caFile, certFile, keyFile } };
+    const search = { ...cli, ...options, clusterId, tls: { caFile, certFile, keyFile } };
     return { ...(cli.target ?? (await import("./cluster-file.js")).findCluster(search)), timeoutMs };
   };
   const open: { client?: RheaClient; admin?: Admin } = {};
@@ -135,6 +139,7 @@ export function buildProgram(cli: CliEnvironment): Command {
   addClusterCommands(program, run);
   addChangeCommands(program, run);
   addUserCommands(program, run);
+  addLoginCommands(program, run);
   addKeyspaceCommands(program, run);
   addRestoreCommand(program, run);
   addBackupCommands(program, run);

@@ -5,6 +5,7 @@
  * any environment. `@rhea/client/env-node` has `connectAdmin` too.
  */
 export { connect } from "./connect.js";
+export type { GatewayOptions } from "@rhea/common";
 export type { Connection } from "./env-node/index.js";
 export { createAdmin, createClient } from "./client.js";
 export type { ClientStats, RheaClient } from "./client.js";

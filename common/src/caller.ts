@@ -21,6 +21,10 @@ export interface Caller {
   readonly isGuest?: boolean;
   /** Without TLS, it has proved nothing. `name` then only says so, for refusals. */
   readonly isAnonymous?: boolean;
+  /** Its certificate is the gateway's copy of a user's. */
+  readonly isGateway?: boolean;
+  /** The person or job for whom the gateway makes this call. */
+  readonly author?: string;
 }
 
 /** In a method's `callers`: the server's own role. Used for raft between stores, and between PD members. */

@@ -268,6 +268,8 @@ export interface ErrorDetails {
    * PERMISSION_DENIED: the caller's certificate is revoked or names no user. New files may mend either.
    */
   readonly isCertificateRefused?: boolean;
+  /** For PERMISSION_DENIED: the client cannot log in to its gateway, so no other store would serve it either. */
+  readonly isLoginRefused?: boolean;
   /**
    * For SESSION_EXPIRED: the attempt was refused only for its issue time, and can be retried with this one. Unix ms.
    */

@@ -32,6 +32,7 @@ export { SAME_ROLE, callerOf, callerUri, refusalOf, requireOwnName, whyRefused }
 export type { Caller } from "./caller.js";
 export { GATEWAY_URI, MAX_IDENTITY_BYTES, PERSON_ROLE, authorOf, isAuthor, matchesSubject } from "./logins.js";
 export { personOf, personUri, serviceAccountSubject, subjectId, subjectProblem } from "./logins.js";
+export type { GatewayOptions } from "./gateway-options.js";
 export type { Identity, Subject } from "./logins.js";
 export { Closers, withClosers } from "./closers.js";
 export { clusterIdFrom, randomClusterId } from "./cluster-id.js";

@@ -7,7 +7,16 @@ import { renderRecord, write } from "../output.js";
 import { interruptible, type CommandContext } from "./context.js";
 
 /** Flags that select this cluster and identity from any directory. */
-function connectionFlags({ pd, clusterId, tls }: Target): string[] {
+function connectionFlags({ pd, clusterId, tls, gateway }: Target): string[] {
+  if (gateway !== undefined) {
+    const { url, user, caFile, certFile, keyFile, refresh } = gateway;
+    // The saved login is found by its URL, and then renews itself.
+    const tokenFile = refresh === undefined ? gateway.tokenFile : undefined;
+    const files = { "token-file": tokenFile, "ca-file": caFile, "cert-file": certFile, "key-file": keyFile };
+    return Object.entries({ "gateway-url": url, user, ...files }).flatMap(([flag, value]) =>
+      value === undefined ? [] : [`--${flag}`, value],
+    );
+  }
   return [
     "--pd",
     pd.join(","),
@@ -21,7 +30,7 @@ export async function dashboard(context: CommandContext, options: { readonly lis
   const { cli, output } = context;
   const target = await context.target();
   // This sends nothing, but rejects malformed addresses and unreadable certificates.
-  if (target.pd.length > 0) (await cli.connectAdmin(target)).close();
+  if (target.pd.length > 0 || target.gateway !== undefined) (await cli.connectAdmin(target)).close();
   await interruptible(cli, async ({ signal }) => {
     const stopped = once(signal, "abort");
     const server = await startDashboard({
@@ -29,7 +38,7 @@ export async function dashboard(context: CommandContext, options: { readonly lis
       connectAdmin: () => cli.connectAdmin(target),
       connectClient: () => cli.connect(target),
       commandLine: (args) => ["rheactl", ...connectionFlags(target), ...args],
-      hasTls: target.tls !== undefined,
+      hasTls: target.tls !== undefined || target.gateway?.url.startsWith("https:") === true,
       dataOwners,
       dial: target.dial,
       ...cli.dashboard,

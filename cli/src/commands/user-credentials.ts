@@ -3,7 +3,7 @@ import { X509Certificate, createPrivateKey, type KeyObject } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { RheaError, callerUri } from "@rhea/common";
+import { GATEWAY_URI, RheaError, callerUri } from "@rhea/common";
 import { nodeRng, readTextFile } from "@rhea/common/env-node";
 import { connectionFiles } from "@rhea/common/kubernetes";
 import { describeCertificate, issue, splitPem, type KeyPair } from "@rhea/operator/certificates";
@@ -85,32 +85,35 @@ export async function issueCredentials(
   await requireUser(admin, name);
   const { clusterId, config } = await admin.clusterInfo();
   const holder = { role: "client", name };
-  const { certPem, keyPem } = await issue({
+  const request = {
     ca,
     commonName: name.slice(0, 64),
     uri: callerUri({ clusterId, ...holder }),
     dnsNames: [],
     ipAddresses: [],
-    usages: "client",
+    usages: "client" as const,
     revokedBeforeMs: new RevocationList(config?.revocations?.list).beforeMs(holder),
     nowMs: Date.now(),
     validMs,
     rng: nodeRng,
-  });
-  const chain = describeCertificate(ca.certPem).isSelfSigned ? certPem : certPem + ca.certPem;
-  if (flags.gatewayDir !== undefined)
+  };
+  const { certPem, keyPem } = await issue(request);
+  const intermediate = describeCertificate(ca.certPem).isSelfSigned ? "" : ca.certPem;
+  if (flags.gatewayDir !== undefined) {
+    const own = await issue({ ...request, secondUri: GATEWAY_URI });
     await writeFolder(flags.gatewayDir, {
       "ca.crt": bundle,
-      [`user-${name}.key`]: keyPem,
-      [`user-${name}.crt`]: chain,
+      [`user-${name}.key`]: own.keyPem,
+      [`user-${name}.crt`]: own.certPem + intermediate,
       ...gatewayFiles,
     });
+  }
   await writeFolder(dir, {
     ...connectionFiles({ clusterId, pd, stores }, true),
     ...(flags.gateway !== undefined && { endpoints: flags.gateway }),
     "ca.crt": bundle,
     "tls.key": keyPem,
-    "tls.crt": chain,
+    "tls.crt": certPem + intermediate,
   });
   const expires = new Date(describeCertificate(certPem).notAfterMs).toISOString();
   await printText(context, { name, dir, expires }, `wrote ${dir}: the certificate of ${name} expires at ${expires}\n`);

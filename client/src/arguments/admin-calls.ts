@@ -54,6 +54,7 @@ const USER = exactShape(
     weight: number,
     quotaBytes: quantity,
     sharedQuota: exactShape({ prefix: string, bytes: quantity }, [], ["prefix"]),
+    subjects: exactShape({ ids: arrayOf(number) }),
   },
   [],
   ["name"],

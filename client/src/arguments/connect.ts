@@ -4,7 +4,7 @@
  * options pass, except misspellings and those listed here, which would change the result if they were ignored.
  */
 import { callback, flag, iterable, milliseconds, string, unchecked, unsigned } from "./checks.js";
-import { shape } from "./shape.js";
+import { exactShape, shape } from "./shape.js";
 import { checkOptions } from "./signature.js";
 
 const TLS = shape({
@@ -12,6 +12,21 @@ const TLS = shape({
   certFile: [unchecked, "cert certPath certChain"],
   keyFile: [unchecked, "key keyPath privateKey"],
 });
+
+const GATEWAY = exactShape(
+  {
+    url: string,
+    user: string,
+    tokenFile: [string, "token"],
+    caFile: [string, "ca"],
+    certFile: [string, "cert"],
+    keyFile: [string, "key"],
+    refresh: callback,
+    tunnel: callback,
+  },
+  [],
+  ["url"],
+);
 
 const FIELDS = {
   pd: iterable,
@@ -29,6 +44,7 @@ const FIELDS = {
   labels: unchecked,
   tls: [TLS, "ssl credentials ca cert caFile certFile keyFile"],
   dial: callback,
+  gateway: GATEWAY,
   cacheDir: string,
   credentialsDir: (value: unknown, name: string) => (value === false ? undefined : string(value, name)),
 } as const;
@@ -42,6 +58,7 @@ export const CONNECT = shape(FIELDS, [
   { names: "keyPrefix", advice: "put the prefix into each key", when: Boolean },
   // A trailing separator distinguishes a key prefix from, say, the application's Kubernetes namespace.
   { names: "namespace", advice: "put the prefix into each key", when: (value) => /[/:._-]$/.test(String(value)) },
+  { names: "tokenFile", advice: "use gateway: { url, user, tokenFile }" },
   { names: "restoreId", advice: "use restoreEpoch" },
   { names: "keyspace", advice: "connect to a keyspace with an etcd client" },
   { names: "ttlMs ttl defaultTtl defaultTtlMs", advice: "pass ttlMs to each write" },

@@ -1,7 +1,7 @@
 /** The client in Node: real clock, timers, randomness and gRPC. */
-import { RheaError, type TlsFiles } from "@rhea/common";
+import { RheaError, type GatewayOptions, type TlsFiles } from "@rhea/common";
 import { keepAliveScheduler, nodeClock, nodeRng, onCollected, requireNode } from "@rhea/common/env-node";
-import { grpcNet } from "@rhea/rpc";
+import { gatewayAddress, gatewayNet, grpcNet } from "@rhea/rpc";
 import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
 import { checkConnect } from "../arguments/connect.js";
@@ -35,12 +35,27 @@ export interface Connection {
    * while PD is down. It is made if it is missing. Absent or empty: nothing is kept.
    */
   readonly cacheDir?: string | undefined;
+  /** Connects through the cluster's gateway, for example with a token, in place of `pd`, `stores` and `tls`. */
+  readonly gateway?: GatewayOptions | undefined;
 }
 
 /** The variables describe the default network, so they do not apply to another, such as an embedded node's. */
 const variablesFor = ({ net }: Partial<ClientEnvironment>): NodeJS.ProcessEnv => (net === undefined ? process.env : {});
 
-function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientEnvironment>): ClientEnvironment {
+/** Fills in the addresses and credentials that the options leave out. */
+function completed<T extends ConnectOptions & Connection>(given: T, environment: Partial<ClientEnvironment>): T {
+  const { gateway, pd = [], stores = [], tls, dial, credentialsDir } = given;
+  if (gateway === undefined) return withCredentialsDir(given, variablesFor(environment));
+  if ([...pd, ...stores].length > 0 || (tls ?? dial ?? environment.net) !== undefined || Boolean(credentialsDir))
+    throw new RheaError("INVALID_ARGUMENT", "option gateway replaces pd, stores, tls, dial, credentialsDir and net");
+  const addresses = [gatewayAddress(gateway)];
+  return { ...given, pd: addresses, stores: addresses, cacheDir: "" };
+}
+
+function nodeEnvironment(
+  { tls, dial, gateway }: Connection,
+  environment: Partial<ClientEnvironment>,
+): ClientEnvironment {
   requireNode();
   if (environment.net !== undefined && (tls !== undefined || dial !== undefined)) {
     throw new RheaError(
@@ -48,7 +63,7 @@ function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientE
       "options tls and dial apply only to the default network, but another was given",
     );
   }
-  const net = environment.net ?? grpcNet({ tls, dial });
+  const net = environment.net ?? (gateway === undefined ? grpcNet({ tls, dial }) : gatewayNet(gateway));
   const mayBeUser = net.isPlainText !== true;
   const defaults = { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, warn, onCollected, mayBeUser };
   return { ...defaults, ...environment, net };
@@ -65,7 +80,7 @@ export async function connect(
   environment: Partial<ClientEnvironment> = {},
 ): Promise<RheaClient> {
   checkConnect("connect", given, environment);
-  const options = withCredentialsDir(given, variablesFor(environment));
+  const options = completed(given, environment);
   const { cacheDir = "" } = options;
   const storeCache = cacheDir === "" ? undefined : fileCache(cacheDir, options);
   const client = createClient(options, nodeEnvironment(options, { storeCache, ...environment }));
@@ -87,6 +102,6 @@ export function connectAdmin(
   environment: Partial<ClientEnvironment> = {},
 ): Admin {
   checkConnect("connectAdmin", options, environment);
-  const resolved = withCredentialsDir(options, variablesFor(environment));
+  const resolved = completed(options, environment);
   return createAdmin(resolved, nodeEnvironment(resolved, environment));
 }

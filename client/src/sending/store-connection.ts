@@ -523,6 +523,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   #broken(error: Error | undefined): RheaError {
     const where = `store ${this.storeId} at ${this.address}`;
     if (error === undefined) return new RheaError("UNAVAILABLE", `${where}: it closed the stream`);
+    if (error instanceof RheaError && error.details.isLoginRefused === true) return error;
     if (error instanceof RheaError && STREAM_CODES.has(error.code) && !isUnknownCall(error)) return error;
     // Any other code is about one message or about the stream; for what was on it, it is merely a broken connection.
     return new RheaError("UNAVAILABLE", `${where}: the connection broke: ${error.message}`, { cause: error });

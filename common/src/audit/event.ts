@@ -40,6 +40,8 @@ export interface AuditActor {
   readonly certificate?: string | undefined;
   /** NAMESPACE/NAME. */
   readonly serviceAccount?: string | undefined;
+  /** The person, job or ServiceAccount that acts as `user`, as history names it. */
+  readonly author?: string | undefined;
   readonly address: string;
 }
 
@@ -84,7 +86,7 @@ export function auditActorOf(from: { readonly remote: string; readonly caller?: 
   const address = host === undefined ? remote : auditAddressOf({ remoteAddress: host, remotePort: Number(port) });
   if (caller === undefined || (caller.clusterId === 0 && caller.role === "admin")) return { user: "", address };
   const guest = caller.isGuest === true ? caller.clusterId : undefined;
-  return { user: caller.name, role: caller.role, guest, address };
+  return { user: caller.name, role: caller.role, guest, address, ...(caller.author && { author: caller.author }) };
 }
 
 /** A socket's peer as host:port, with IPv4 in its usual form on a dual-stack listener too. Empty if it is unknown. */

@@ -85,6 +85,7 @@ export function auditLine(event: AuditEvent, server: string, timeMs: number): st
     claimedUser: nameText(event.claimedUser),
     certificate: nameText(event.certificate),
     serviceAccount: nameText(event.serviceAccount),
+    author: nameText(event.author),
     address: event.address,
     keyspace: nameText(event.keyspace),
     operation: nameText(event.operation),

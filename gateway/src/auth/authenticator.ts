@@ -1,6 +1,8 @@
 /** What the HTTP server needs from a way to log in. */
 import type { IncomingMessage, RequestListener, Server, ServerOptions } from "node:http";
 import type { RheaClient } from "@rhea/client";
+import type { Net } from "@rhea/common";
+import type { IssuerConfig } from "./issuer.js";
 
 /** The caller of a request. */
 export interface Login {
@@ -8,10 +10,14 @@ export interface Login {
   readonly user: string;
   /** `NAMESPACE/NAME`, for a login by token. */
   readonly serviceAccount?: string;
+  /** The person, job or ServiceAccount that acts as the user, as history names it. */
+  readonly author?: string;
   /** The Unix time at which the gateway saw this user replace a revoked one; 0 or absent if it did not. */
   readonly renamedAtMs?: number | undefined;
-  /** A client with this user's rights, shared by the user's requests. */
+  /** A client with this user's rights, shared by the requests of the user and author. */
   readonly kv: RheaClient;
+  /** The network of that client. */
+  readonly net: Net;
 }
 
 export interface Authenticator {
@@ -28,6 +34,7 @@ export interface Authenticator {
    * which would take all gateways out of service at once.
    */
   ready(): Promise<void>;
+  issuers(): readonly IssuerConfig[];
   /** Closes the clients. */
   close(): Promise<void>;
 }

@@ -2,16 +2,19 @@
 import type { IncomingMessage } from "node:http";
 import { RheaError, flagName, type Logger } from "@rhea/common";
 import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { Problem } from "../http/problem.js";
 import type { GatewayConfig } from "../process/config.js";
 import type { Authenticator, Login } from "./authenticator.js";
-import { bearerToken, unauthenticated } from "./bearer-token.js";
+import { unauthenticated } from "./bearer-token.js";
 import { AUTH_CONFIG } from "./config.js";
 import { HttpsListener } from "./https-listener.js";
+import { LoginFiles } from "./login-files.js";
 import { refuseForeignOrigin } from "./origin.js";
 import { plainTextAuthenticator } from "./plain-text.js";
+import { loginByToken, namedUser } from "./token-login.js";
 import { tokenReviewer } from "./token-review.js";
 import { TokenVerifier } from "./token-verifier.js";
-import { Users } from "./users.js";
+import { Users, isNamed } from "./users.js";
 
 /** Throws INVALID_CONFIG for incomplete settings and unusable files. */
 export function createAuthenticator(config: GatewayConfig, logger: Logger): Authenticator {
@@ -36,33 +39,37 @@ export function createAuthenticator(config: GatewayConfig, logger: Logger): Auth
     : undefined;
   const { pd, stores, timeoutMs } = config;
   const clusterId = need("clusterId");
-  const listener = new HttpsListener(files, extra, clusterId, logger);
-  return tlsAuthenticator(listener, new Users(need("usersDir"), { pd, stores, timeoutMs, clusterId }, logger), tokens);
+  const logins = new LoginFiles(need("usersDir"), logger);
+  const listener = new HttpsListener(files, extra, { clusterId, logger, loginCas: () => logins.loginCas });
+  const users = new Users(need("usersDir"), logins, { pd, stores, timeoutMs, clusterId }, logger);
+  return tlsAuthenticator(listener, users, tokens);
 }
 
 function tlsAuthenticator(listener: HttpsListener, users: Users, tokens: TokenVerifier | undefined): Authenticator {
   // A token takes precedence: behind a proxy, the certificate is the proxy's.
   const authenticate = async (request: IncomingMessage): Promise<Login> => {
-    const { authorization } = request.headers;
-    if (authorization !== undefined) {
-      if (tokens === undefined) throw unauthenticated("this gateway accepts no tokens: use a client certificate");
-      const serviceAccount = await tokens.verify(bearerToken(authorization), request.socket.remoteAddress ?? "");
-      return { ...(await users.login(users.ofServiceAccount(serviceAccount))), serviceAccount };
-    }
+    if (request.headers.authorization !== undefined) return loginByToken(request, users, tokens);
     const peer = listener.peerOf(request);
     if (peer === undefined) {
-      const orToken = tokens
-        ? `, or "Authorization: Bearer" with a ServiceAccount token for the audience ${tokens.audience}`
-        : "";
+      const kinds = [
+        ...(tokens ? [`a ServiceAccount token for the audience ${tokens.audience}`] : []),
+        ...(users.files.issuers.length > 0 ? ["an issuer's token"] : []),
+      ];
+      const orToken = kinds.length === 0 ? "" : `, or "Authorization: Bearer" with ${kinds.join(" or ")}`;
       throw unauthenticated(`the request has no credentials: send a user's client certificate${orToken}`);
     }
     refuseForeignOrigin(request.headers, "https"); // a browser sends its certificate for any page
+    const named = namedUser(request);
+    if (named !== undefined && !isNamed(peer.user, named))
+      throw new Problem("PERMISSION_DENIED", `the certificate is for ${peer.user}, but the request names another user`);
+    if (peer.person !== undefined) return users.loginAsSubject(peer.person, peer.user);
     return users.loginByCertificate(peer.user, peer.notBeforeMs);
   };
   return {
     scheme: "https",
     createServer: (options, onRequest) => listener.createServer(options, onRequest),
     authenticate,
+    issuers: () => users.files.issuers.map(({ config }) => config),
     ready: () => users.ready(),
     close: () => users.close(),
   };

@@ -11,13 +11,14 @@ import type { IncomingMessage, RequestListener, ServerOptions } from "node:http"
 import { createServer, type Server } from "node:https";
 import type { Socket } from "node:net";
 import { createSecureContext, type PeerCertificate, type SecureContextOptions, type TLSSocket } from "node:tls";
-import { callerOf, callerUri, type Logger, type TlsFiles } from "@rhea/common";
+import { PERSON_ROLE, callerOf, callerUri, personOf, type Identity, type Logger, type TlsFiles } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, throttleTlsReads } from "@rhea/rpc";
 import { Problem } from "../http/problem.js";
 import { unauthenticated } from "./bearer-token.js";
 
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+const CLOCK_SKEW_MS = 60_000;
 
 /** A client certificate that was valid at the handshake. */
 interface Peer {
@@ -26,6 +27,15 @@ interface Peer {
   readonly expiresMs: number;
   /** The CA that vouches for it, and must remain an issuer. */
   readonly issuer: X509Certificate;
+  /** In a person's certificate, who asks to act as the user. */
+  readonly person?: Identity;
+}
+
+interface Options {
+  readonly clusterId: number;
+  readonly logger: Logger;
+  /** The CAs of people's certificates. */
+  readonly loginCas: () => readonly X509Certificate[];
 }
 
 export class HttpsListener {
@@ -33,6 +43,7 @@ export class HttpsListener {
   readonly #extra: TlsSource | undefined;
   readonly #clusterId: number;
   readonly #logger: Logger;
+  readonly #loginCas: Options["loginCas"];
   readonly #peers = new WeakMap<Socket, Peer | Problem>();
   /**
    * By connection with an outdated certificate, the one request that it may still make; null once that has logged in.
@@ -40,11 +51,12 @@ export class HttpsListener {
   readonly #lastRequests = new WeakMap<Socket, IncomingMessage | null>();
 
   /** `extra` is served to clients that ask for one of its names. Throws INVALID_CONFIG for unusable files. */
-  constructor(files: TlsFiles, extra: TlsFiles | undefined, clusterId: number, logger: Logger) {
+  constructor(files: TlsFiles, extra: TlsFiles | undefined, { clusterId, logger, loginCas }: Options) {
     this.#source = new TlsSource(files, { logger });
     this.#extra = extra && new TlsSource(extra, { logger });
     this.#clusterId = clusterId;
     this.#logger = logger;
+    this.#loginCas = loginCas;
   }
 
   /** The server reloads its files until it closes. */
@@ -83,7 +95,9 @@ export class HttpsListener {
       // The client may have a renewed certificate, which it can present only in a new handshake.
       if (peer instanceof Problem || (peer !== undefined && this.#isOutdated(peer))) {
         response.setHeader("connection", "close");
-        if (!this.#lastRequests.has(request.socket)) this.#lastRequests.set(request.socket, request);
+        // A person could keep the connection idle, and make that request long after the access has ended.
+        const isPerson = !(peer instanceof Problem) && peer.person !== undefined;
+        if (!isPerson && !this.#lastRequests.has(request.socket)) this.#lastRequests.set(request.socket, request);
       }
       listener(request, response);
     });
@@ -103,6 +117,9 @@ export class HttpsListener {
   }
 
   #identify(socket: TLSSocket, certificate: X509Certificate): Peer | Problem {
+    const caller = callerOf(certificate.subjectAltName);
+    if (caller?.role === PERSON_ROLE && caller.clusterId === this.#clusterId)
+      return this.#identifyPerson(caller.name, certificate);
     if (!socket.authorized)
       return unauthenticated(
         `the client certificate is not valid for this cluster's CA: ${String(socket.authorizationError)}`,
@@ -110,7 +127,6 @@ export class HttpsListener {
     const { cas } = this.#source.material;
     const issuer = cas.issuerOf(socket);
     if (issuer === undefined) return unauthenticated(`the client certificate ${cas.describeRefusal(socket)}`);
-    const caller = callerOf(certificate.subjectAltName);
     if (caller?.role !== "client" || caller.clusterId !== this.#clusterId) {
       const expected = callerUri({ clusterId: this.#clusterId, role: "client", name: "USER" });
       const named = caller?.role ? callerUri(caller) : "no role";
@@ -128,8 +144,24 @@ export class HttpsListener {
     };
   }
 
-  #isOutdated({ expiresMs, issuer }: Peer): boolean {
-    return expiresMs < nodeClock.wallMs() || !this.#source.material.cas.hasIssuer(issuer);
+  /** OpenSSL does not know the login CAs, but the handshake has proved that the client holds the certificate's key. */
+  #identifyPerson(user: string, certificate: X509Certificate): Peer | Problem {
+    const issuer = this.#loginCas().find((ca) => certificate.checkIssued(ca) && certificate.verify(ca.publicKey));
+    const person = personOf(certificate.subjectAltName);
+    const [notBeforeMs, expiresMs] = [Date.parse(certificate.validFrom), Date.parse(certificate.validTo)];
+    const nowMs = nodeClock.wallMs();
+    if (issuer === undefined)
+      return unauthenticated("the person's certificate is not signed by the gateway's login CA");
+    if (person === undefined) return unauthenticated("the person's certificate names nobody");
+    if (!(notBeforeMs <= nowMs + CLOCK_SKEW_MS && nowMs < expiresMs))
+      return unauthenticated("the person's certificate has expired, or is not valid yet: get a new one");
+    return { user, person, notBeforeMs, expiresMs, issuer };
+  }
+
+  #isOutdated({ expiresMs, issuer, person }: Peer): boolean {
+    if (expiresMs < nodeClock.wallMs()) return true;
+    if (person === undefined) return !this.#source.material.cas.hasIssuer(issuer);
+    return !this.#loginCas().some(({ raw }) => raw.equals(issuer.raw));
   }
 }
 

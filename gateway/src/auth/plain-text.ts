@@ -2,6 +2,7 @@
 import { createServer, type IncomingMessage } from "node:http";
 import { connect } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
+import { grpcNet } from "@rhea/rpc";
 import { Problem } from "../http/problem.js";
 import type { GatewayConfig } from "../process/config.js";
 import type { Authenticator, Login } from "./authenticator.js";
@@ -26,9 +27,10 @@ export function plainTextAuthenticator(config: GatewayConfig): Authenticator {
   }
   // All requests must get the same client: a watch ends if a later login gives another one.
   let connecting: Promise<Login> | undefined;
+  const net = grpcNet();
   const login = (): Promise<Login> =>
-    (connecting ??= connect({ pd, stores, clusterId, timeoutMs, credentialsDir: false }).then(
-      (kv) => ({ user: "", kv }),
+    (connecting ??= connect({ pd, stores, clusterId, timeoutMs, credentialsDir: false }, { net }).then(
+      (kv) => ({ user: "", kv, net }),
       (error: unknown) => {
         connecting = undefined;
         throw error;
@@ -44,6 +46,7 @@ export function plainTextAuthenticator(config: GatewayConfig): Authenticator {
     async ready() {
       await login();
     },
+    issuers: () => [],
     async close() {
       const connected = await connecting?.catch(() => undefined); // its callers have had the error
       await connected?.kv.close();

@@ -22,6 +22,8 @@ export class RevocationSource {
   /** The stores that PD or a store has listed, for when none of the given ones answers. */
   #listed: readonly string[] = [];
   #isClosed = false;
+  /** The subjects that PD last listed for the user. Undefined if it keeps none, or has not answered. */
+  subjectIds: readonly number[] | undefined;
 
   constructor(options: Options) {
     this.#options = options;
@@ -54,7 +56,8 @@ export class RevocationSource {
   async #askPd(): Promise<number | undefined> {
     const { admin } = this.#options;
     if (admin === undefined) return undefined;
-    const { bootstrapped, loss, config } = await admin.clusterInfo(CALL);
+    const { bootstrapped, loss, config, user } = await admin.clusterInfo(CALL);
+    if (user !== null) this.subjectIds = user.subjects?.ids;
     // PD shows a user only its own entry.
     if (bootstrapped && loss?.rebuiltAt !== 0) return config?.revocations?.list[0]?.beforeMs ?? 0;
     this.#listed = (await admin.stores(CALL)).flatMap(({ store }) => store?.address ?? []);

@@ -1,14 +1,17 @@
 /**
  * Checks one user's client certificates against the cluster's revocations. The stores cannot, because they see only the
- * gateway's own certificate of that user.
+ * gateway's own certificate of that user. It also learns from PD which subjects have been removed.
  */
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { RheaError } from "@rhea/common";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RheaError, subjectId, type Subject } from "@rhea/common";
 import { issuedAtMs } from "@rhea/rpc";
 import type { RevocationSource } from "./revocation-source.js";
 
 const POLL_MS = 2_000;
+/** How long the first login waits for PD, before the gateway's files decide alone. */
+const FIRST_ANSWER_MS = 500;
 
 export class UserRevocation {
   readonly #source: RevocationSource;
@@ -22,12 +25,20 @@ export class UserRevocation {
   /** The cluster has refused the gateway's own certificate since, so that answer is outdated. */
   #isRefused = false;
   #lookup: Promise<number> | undefined;
+  readonly #firstAnswer: Promise<unknown>;
 
   /** `source` calls with the certificate in `ownCertFile`. */
   constructor(source: RevocationSource, ownCertFile: string) {
     this.#source = source;
     this.#ownCertFile = ownCertFile;
     this.#poll();
+    this.#firstAnswer = Promise.race([Promise.allSettled([this.#lookup]), sleep(FIRST_ANSWER_MS)]);
+  }
+
+  /** Whether PD still lists one of the subjects. */
+  async listsAny(subjects: readonly Subject[]): Promise<boolean> {
+    await this.#firstAnswer;
+    return subjects.some((subject) => this.#source.subjectIds?.includes(subjectId(subject)) ?? true);
   }
 
   /** Rejects if only the cluster can tell, and does not answer. */

@@ -9,17 +9,22 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ConnectOptions } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { RheaError, callerUri, type Logger, type TlsFiles } from "@rhea/common";
+import { RheaError, authorOf, callerUri, matchesSubject, serviceAccountSubject } from "@rhea/common";
+import type { Identity, Logger, Subject, TlsFiles } from "@rhea/common";
 import { TlsSource, grpcNet } from "@rhea/rpc";
 import { Type, type Static } from "@sinclair/typebox";
 import { Ajv } from "ajv";
 import { Problem } from "../http/problem.js";
 import type { Login } from "./authenticator.js";
+import { AuthorLogins } from "./author-logins.js";
+import type { LoginFiles } from "./login-files.js";
 import { RevocationSource } from "./revocation-source.js";
 import { UserRevocation } from "./user-revocation.js";
 import { MAX_LOGIN_CHECK_MS } from "./config.js";
 
 const RELOAD_MS = 1_000;
+/** Limits for a refusal's message. */
+const [SHOWN_USERS, MAX_NAME_LENGTH] = [10, 128];
 /** A removed user's client stays open until its watches have checked their login. */
 const CLOSE_DELAY_MS = MAX_LOGIN_CHECK_MS;
 const ACCOUNT = Type.Object({ namespace: Type.String(), name: Type.String() }, { additionalProperties: false });
@@ -35,6 +40,8 @@ type Target = ConnectOptions & { readonly clusterId: number };
 /** A RheaUser's name without the suffix that a revocation replaces. */
 const stemOf = (user: string): string => user.replace(/\.[\da-f]{8}$/, "");
 
+export const isNamed = (user: string, name: string): boolean => name === user || name === stemOf(user);
+
 /** Closes the connection, because the caller can present a new certificate only in a new handshake. */
 const refuseCertificate = (user: string, detail: string): Problem =>
   new Problem("PERMISSION_DENIED", detail, {
@@ -44,6 +51,8 @@ const refuseCertificate = (user: string, detail: string): Problem =>
   });
 
 export class Users {
+  readonly files: LoginFiles;
+  readonly #authors = new AuthorLogins((user, author) => this.#open(user, author));
   readonly #directory: string;
   readonly #target: Target;
   readonly #ajv = new Ajv();
@@ -52,6 +61,8 @@ export class Users {
   readonly #revocations = new Map<string, UserRevocation>();
   #text: string | undefined;
   #names: readonly string[] = [];
+  /** By each name that a caller may give. */
+  #byName = new Map<string, string>();
   /** By `NAMESPACE/NAME`, the users that name a ServiceAccount. */
   readonly #owners = new Map<string, Set<string>>();
   /** By {@link stemOf}, of all users so far. */
@@ -60,13 +71,17 @@ export class Users {
   #isReady = false;
 
   /** Throws INVALID_CONFIG for a missing or malformed users.json. Later, such a file leaves the users as they are. */
-  constructor(directory: string, target: Target, logger: Logger) {
+  constructor(directory: string, files: LoginFiles, target: Target, logger: Logger) {
     this.#directory = directory;
+    this.files = files;
     this.#target = target;
     this.#load();
+    files.load();
     let warning = "";
     this.#timer = setInterval(() => {
+      void this.#authors.closeIdle();
       try {
+        files.load();
         this.#load();
         warning = "";
       } catch (error) {
@@ -77,16 +92,41 @@ export class Users {
     }, RELOAD_MS).unref();
   }
 
-  /** Throws PERMISSION_DENIED unless exactly one user names the account. */
-  ofServiceAccount(account: string): string {
-    const [user, other] = this.#owners.get(account) ?? [];
-    if (user !== undefined && other === undefined) return user;
-    const whose = user === undefined ? "no user" : `both ${user} and ${other ?? ""}`;
+  /** `account`: `NAMESPACE/NAME`. Rejects with PERMISSION_DENIED unless exactly one user, or the named one, lists it. */
+  async loginAsServiceAccount(account: string, named: string | undefined): Promise<Login> {
+    const [namespace = "", name = ""] = account.split("/");
+    const subject = serviceAccountSubject({ namespace, name });
+    const owners = [...(this.#owners.get(account) ?? [])];
+    const [user, other] = named === undefined ? owners : owners.filter((owner) => isNamed(owner, named));
+    if (user !== undefined && other === undefined && (await this.#isListed(user, [subject])))
+      return { ...(await this.#authors.login(user, authorOf({ name: subject.name ?? "" }))), serviceAccount: account };
+    const none = named === undefined ? "no user" : `no user named ${named.slice(0, MAX_NAME_LENGTH)}`;
+    const whose = user === undefined || other === undefined ? none : `both ${user} and ${other}`;
     throw new Problem(
       "PERMISSION_DENIED",
       `the ServiceAccount ${account} belongs to ${whose}: list it in the serviceAccounts of one user`,
       { caller: { serviceAccount: account }, isLoginRefused: true },
     );
+  }
+
+  /** Rejects with PERMISSION_DENIED, and `advice` in the message, unless a subject of the named user matches. */
+  async loginAsSubject(identity: Identity, named: string | undefined, advice = ""): Promise<Login> {
+    const author = authorOf(identity);
+    const matching = (user: string) => this.files.subjectsOf(user).filter((one) => matchesSubject(one, identity));
+    const user = named === undefined ? undefined : this.#byName.get(named);
+    const subjects = user === undefined ? [] : matching(user);
+    if (user !== undefined && subjects.length > 0 && (await this.#isListed(user, subjects)))
+      return this.#authors.login(user, author);
+    const others = this.#names.filter((one) => one !== user && matching(one).length > 0).map(stemOf);
+    const listed = others.length === 0 ? "" : `; it may act as ${others.slice(0, SHOWN_USERS).join(", ")}`;
+    const problem =
+      named === undefined && others.length > 0
+        ? "must name its user, with --user or the header Rhea-User"
+        : `matches no subject of ${named?.slice(0, MAX_NAME_LENGTH) ?? "any user"}`;
+    throw new Problem("PERMISSION_DENIED", `${author} ${problem}${listed}${advice}`, {
+      caller: { author, ...(user !== undefined && { user }) },
+      isLoginRefused: true,
+    });
   }
 
   /**
@@ -111,8 +151,7 @@ export class Users {
   /** Like {@link Users.login}, for a certificate that is valid from `notBeforeMs`. Refuses a revoked one. */
   async loginByCertificate(user: string, notBeforeMs: number): Promise<Login> {
     const login = await this.login(user);
-    const revocation = this.#revocations.getOrInsertComputed(user, () => this.#watchRevocation(login));
-    if (!(await revocation.revokes(notBeforeMs))) return login;
+    if (!(await this.#revocationOf(login).revokes(notBeforeMs))) return login;
     throw refuseCertificate(user, `this certificate of ${user} is revoked: read its Secret again`);
   }
 
@@ -128,7 +167,15 @@ export class Users {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     this.#names = [];
-    await this.#closeRemoved();
+    await Promise.all([this.#closeRemoved(), this.#authors.closeIdle(0)]);
+  }
+
+  async #isListed(user: string, subjects: readonly Subject[]): Promise<boolean> {
+    return this.#revocationOf(await this.login(user)).listsAny(subjects);
+  }
+
+  #revocationOf(login: Login): UserRevocation {
+    return this.#revocations.getOrInsertComputed(login.user, () => this.#watchRevocation(login));
   }
 
   #filesOf(user: string): TlsFiles {
@@ -136,20 +183,22 @@ export class Users {
     return { caFile: path("ca.crt"), certFile: path(`user-${user}.crt`), keyFile: path(`user-${user}.key`) };
   }
 
-  #watchRevocation({ user, kv }: Login): UserRevocation {
+  #watchRevocation({ user, kv, net }: Login): UserRevocation {
     const { pd = [], stores = [], clusterId } = this.#target;
     const [tls, admin] = [this.#filesOf(user), pd.length === 0 ? undefined : kv.admin];
-    return new UserRevocation(new RevocationSource({ admin, net: grpcNet({ tls }), stores, clusterId }), tls.certFile);
+    return new UserRevocation(new RevocationSource({ admin, net, stores, clusterId }), tls.certFile);
   }
 
-  async #open(user: string): Promise<Login> {
+  async #open(user: string, author?: string): Promise<Login> {
     const tls = this.#filesOf(user);
     const { owner } = new TlsSource(tls, {}).material;
     const expected = callerUri({ clusterId: this.#target.clusterId, role: "client", name: user });
     // An administrator's certificate in this place would give the user every key.
     if (owner === undefined || callerUri(owner) !== expected)
       throw new RheaError("INVALID_CONFIG", `the gateway's ${tls.certFile} must name ${expected}`);
-    return { user, renamedAtMs: this.#renamedAtMs.get(stemOf(user)), kv: await connect({ ...this.#target, tls }) };
+    const net = grpcNet({ tls, author });
+    const kv = await connect({ ...this.#target, credentialsDir: false }, { net });
+    return { user, ...(author !== undefined && { author }), renamedAtMs: this.#renamedAtMs.get(stemOf(user)), kv, net };
   }
 
   #load(): void {
@@ -177,6 +226,10 @@ export class Users {
     this.#names = users.map(({ name }) => name);
     for (const stem of this.#names.filter((name) => !before.has(name)).map(stemOf))
       this.#renamedAtMs.set(stem, this.#renamedAtMs.has(stem) ? Date.now() : 0);
+    // A user's full name wins over another's stem.
+    this.#byName = new Map(
+      [stemOf, String].flatMap((nameOf) => this.#names.map((user) => [nameOf(user), user] as const)),
+    );
     this.#owners.clear();
     for (const { name: user, serviceAccounts = [] } of users)
       for (const account of serviceAccounts.map(({ namespace, name }) => `${namespace}/${name}`))

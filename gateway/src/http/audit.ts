@@ -62,8 +62,14 @@ export function auditCall(log: AuditLog, route: Route | undefined, request: Audi
     named = route && keysOf(route, request, true);
     if (log.includesReads !== true || named === undefined || route?.operation === "renewLock") return;
   }
-  const { user = "", serviceAccount }: NonNullable<Problem["caller"]> = request.login ?? request.problem?.caller ?? {};
-  const actor = { user, serviceAccount, address: auditAddressOf(request.socket) };
+  const caller: NonNullable<Problem["caller"]> = request.login ?? request.problem?.caller ?? {};
+  const { user = "", serviceAccount, author } = caller;
+  const actor = {
+    user,
+    serviceAccount,
+    ...(author !== undefined && { author }),
+    address: auditAddressOf(request.socket),
+  };
   log.record({
     api: "http",
     ...actor,

@@ -1,6 +1,7 @@
 /** The limits of a connection, and the answers to requests that Node's parser refuses. */
-import type { RequestListener, Server, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { NATIVE_PATH, TUNNEL_PATH } from "@rhea/rpc";
 import type { Exchanges } from "./exchange.js";
 import { PROBLEM_TYPE, Problem, invalid } from "./problem.js";
 
@@ -49,6 +50,10 @@ function oneAtATime(listener: RequestListener): RequestListener {
   };
 }
 
+/** Any other request is served as it is. Java's client, for one, offers an upgrade to HTTP/2 with each. */
+const isUpgrade = ({ url, headers }: IncomingMessage): boolean =>
+  (url === NATIVE_PATH || url === TUNNEL_PATH) && headers.upgrade?.toLowerCase() === "websocket";
+
 export function createLimitedServer({ authenticator, config }: Exchanges, listener: RequestListener): Server {
   const { clientTimeoutMs } = config;
   const options = {
@@ -57,6 +62,7 @@ export function createLimitedServer({ authenticator, config }: Exchanges, listen
     requestTimeout: clientTimeoutMs,
     connectionsCheckingInterval: Math.min(1_000, clientTimeoutMs),
     keepAliveTimeout: IDLE_MS,
+    shouldUpgradeCallback: isUpgrade,
     keepAlive: true,
     keepAliveInitialDelay: TCP_KEEPALIVE_MS,
   };
@@ -71,13 +77,17 @@ function problemOf({ code, message }: NodeJS.ErrnoException): Problem {
   return invalid(`this is not valid HTTP/1.1 (${message}); in a URL, percent-encode spaces and bytes outside ASCII`);
 }
 
-export function refuseMalformed(error: NodeJS.ErrnoException, socket: Socket): void {
-  const problem = problemOf(error).toJSON();
+/** A whole response, for a connection that is closed after it. */
+export function rawResponse(cause: Problem): string {
+  const problem = cause.toJSON();
   const body = JSON.stringify(problem);
   const fields = `content-type: ${PROBLEM_TYPE}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nconnection: close`;
+  return `HTTP/1.1 ${problem.status} ${problem.title}\r\n${fields}\r\n\r\n${body}`;
+}
+
+export function refuseMalformed(error: NodeJS.ErrnoException, socket: Socket): void {
   // After a complete request that is still running, this would pass for its answer, and claim that it changed nothing.
   const isAmbiguous = current.get(socket)?.req.complete === true;
-  if (socket.writable && !isAmbiguous)
-    socket.write(`HTTP/1.1 ${problem.status} ${problem.title}\r\n${fields}\r\n\r\n${body}`);
+  if (socket.writable && !isAmbiguous) socket.write(rawResponse(problemOf(error)));
   socket.destroy();
 }

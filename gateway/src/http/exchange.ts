@@ -33,12 +33,17 @@ export class Exchanges {
 
   /** Throws SERVER_BUSY. The last charge may exceed the limit, so no response is too large for an idle gateway. */
   requireCapacity(user: string): void {
-    const [own, { maxBufferedBytes }] = [this.#bytesByUser.get(user) ?? 0, this.config];
-    if (own < maxBufferedBytes / 2 && this.bufferedBytes < maxBufferedBytes) return;
+    if (this.hasCapacity(user)) return;
+    const own = this.#bytesByUser.get(user) ?? 0;
     throw new Problem(
       "SERVER_BUSY",
       `the gateway's buffers are full, with ${own} bytes of this user: transfer fewer large values at once`,
     );
+  }
+
+  hasCapacity(user: string): boolean {
+    const [own, { maxBufferedBytes }] = [this.#bytesByUser.get(user) ?? 0, this.config];
+    return own < maxBufferedBytes / 2 && this.bufferedBytes < maxBufferedBytes;
   }
 
   count(user: string, bytes: number): void {

@@ -89,7 +89,7 @@ interface ProblemOptions {
   /** For a call in a batch: the name that its field `user` needs. */
   readonly user?: string;
   /** For the audit log: the proven identity of a caller whose login is refused. */
-  readonly caller?: { readonly user?: string; readonly serviceAccount?: string };
+  readonly caller?: { readonly user?: string; readonly serviceAccount?: string; readonly author?: string };
 }
 
 /** A failed request. Its message is sent to the caller. */

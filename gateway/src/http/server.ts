@@ -15,6 +15,16 @@ import { serverTiming } from "./server-timing.js";
 import { keyInPath, routePathOf } from "./url.js";
 import { bodyParser, headerChecker, queryParser } from "./validation.js";
 
+declare module "fastify" {
+  interface FastifyInstance {
+    readonly connections: ConnectionLimit;
+  }
+  interface FastifyContextConfig {
+    /** The route needs no login. */
+    readonly isPublic?: boolean;
+  }
+}
+
 const NO_BODY = Buffer.alloc(0);
 const BATCH_LOGIN_MS = 1_000;
 
@@ -88,13 +98,14 @@ export function createHttpServer(routes: readonly Route[], exchanges: Exchanges,
   const connections = new ConnectionLimit(config.maxConnections, Math.floor(config.maxConnections / 4));
   const loggedIn = new WeakSet<object>();
   connections.watch(app.server);
+  app.decorate("connections", connections);
   app.addHook("onClose", async () => connections.close());
   app.decorateRequest("login").decorateRequest("call").decorateRequest("problem");
   app.decorateRequest("loggedInMs").decorateRequest("receivedMs");
   app.addContentTypeParser("*", (_request, _payload, done) => done(null));
   app.addHook("onRequest", async (request, reply) => {
-    const { isHealthCheck, isBatch } = request.routeOptions.config;
-    if (isHealthCheck === true) return;
+    const { isHealthCheck, isPublic, isBatch } = request.routeOptions.config;
+    if (isHealthCheck === true || isPublic === true) return;
     const { raw, socket } = request;
     const login = authenticator.authenticate(raw);
     request.login = await (isBatch === true ? unlessSlow(login) : login);

@@ -114,6 +114,8 @@ export interface CertificateRequest {
   readonly ipAddresses?: readonly string[] | undefined;
   /** The URI SAN that names the holder's cluster and role. See `callerUri` in @rhea/common. */
   readonly uri: string;
+  /** A further URI SAN, which marks the gateway or names a person. */
+  readonly secondUri?: string | undefined;
   readonly usages: Usage;
   /** The holder's certificates from before this Unix time are revoked. It must not be in the future. */
   readonly revokedBeforeMs?: number | undefined;
@@ -129,11 +131,13 @@ interface Terms {
   readonly endorserKeyPem?: string | undefined;
 }
 
-function urisOf({ uri, endorserKeyPem, nowMs, validMs }: Subject & Terms, publicKey: webcrypto.CryptoKey): string[] {
+function urisOf(request: Subject & Terms, publicKey: webcrypto.CryptoKey): string[] {
+  const { uri, secondUri, endorserKeyPem, nowMs, validMs } = request;
   if (uri === undefined) return [];
-  if (endorserKeyPem === undefined) return [uri];
+  const uris = secondUri === undefined ? [uri] : [uri, secondUri];
+  if (endorserKeyPem === undefined) return uris;
   const period = { fromMs: Math.ceil(nowMs), untilMs: Math.ceil(nowMs + validMs + ENDORSEMENT_SLACK_MS) };
-  return [uri, endorse(createPrivateKey(endorserKeyPem), uri, KeyObject.from(publicKey), period)];
+  return [...uris, endorse(createPrivateKey(endorserKeyPem), uri, KeyObject.from(publicKey), period)];
 }
 
 function requestedExtensions(

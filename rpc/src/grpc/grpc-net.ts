@@ -14,6 +14,7 @@ import {
   type AuditLog,
 } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
+import { AUTHOR_HEADER } from "../auth/author.js";
 import { PROOF_HEADER, type ClusterKey } from "../auth/cluster-key.js";
 import { ChannelSecurity } from "../internals/grpc-credentials.js";
 import { GrpcServer } from "./grpc-server.js";
@@ -54,6 +55,7 @@ class GrpcChannel implements RpcChannel {
   readonly #dial: (address: string) => string;
   readonly #security: ChannelSecurity;
   readonly #key: ClusterKey | undefined;
+  readonly #author: string | undefined;
   #dialled: string;
   #client: grpc.Client;
   /** Runs while calls wait for a connection. */
@@ -64,10 +66,11 @@ class GrpcChannel implements RpcChannel {
   constructor(
     address: string,
     security: ChannelSecurity,
-    key: ClusterKey | undefined,
+    { key, author }: GrpcNetOptions,
     dial: (address: string) => string,
   ) {
     this.#key = key;
+    this.#author = author;
     this.address = address;
     this.#dial = dial;
     this.#security = security;
@@ -83,6 +86,7 @@ class GrpcChannel implements RpcChannel {
   #headers(): grpc.Metadata {
     const headers = new grpc.Metadata();
     if (this.#key !== undefined) headers.set(PROOF_HEADER, this.#key.proof());
+    if (this.#author !== undefined) headers.set(AUTHOR_HEADER, this.#author);
     return headers;
   }
 
@@ -248,6 +252,8 @@ export interface GrpcNetOptions {
   readonly tls?: TlsFiles | undefined;
   /** Authenticates stores and PD members when TLS is off. Without either, anyone who reaches a port has full access. */
   readonly key?: ClusterKey | undefined;
+  /** For the gateway: the person or job for whom it calls. @internal */
+  readonly author?: string | undefined;
   /** Called with the method's path when a server refuses a call because of the caller's identity. */
   readonly onRefused?: ((path: string) => void) | undefined;
   /** Receives those refusals, and refused TLS handshakes. @internal */
@@ -276,7 +282,7 @@ export function grpcNet(options: GrpcNetOptions = {}): Net {
   const keepalive = new KeepaliveMonitor();
   return {
     isPlainText: source === undefined,
-    connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, keepalive), key, dial),
+    connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, keepalive), options, dial),
     createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, audit, keepalive, ...rules }),
   };
 }

@@ -26,6 +26,7 @@ import {
   type RpcStream,
   type ServerRules,
 } from "@rhea/common";
+import { AUTHOR_HEADER, isGatewayCertificate, withAuthor } from "../auth/author.js";
 import { RevocationGuard } from "../auth/revocation-guard.js";
 import { authorizeRoleless } from "../auth/roleless-policy.js";
 import { CallFlows, type CallFlow } from "../limits/call-flow.js";
@@ -71,8 +72,10 @@ interface Options extends ServerRules {
 function ownerOf(certificate: PeerCertificate | undefined, cas: CaFile | undefined): Caller | undefined {
   const named = callerOf(certificate?.subjectaltname);
   if (certificate === undefined || named === undefined || named.role === "") return named;
-  if (named.role !== "store" && named.role !== "pd")
-    return { ...named, notBeforeMs: cas?.issuedAtMs(certificate.raw) ?? 0 };
+  if (named.role !== "store" && named.role !== "pd") {
+    const isGateway = named.role === "client" && isGatewayCertificate(certificate.subjectaltname);
+    return { ...named, notBeforeMs: cas?.issuedAtMs(certificate.raw) ?? 0, ...(isGateway && { isGateway }) };
+  }
   return { ...named, servesAt: (host) => checkServerIdentity(host, certificate) === undefined };
 }
 
@@ -241,7 +244,8 @@ export class GrpcServer implements RpcServer {
           if (kind !== "unary" && method.callers?.includes("client") === false) this.#windows.markMember(session);
           else this.#windows.markAuthenticated(streamOf(call), owner);
         }
-        serve(call, { remote, caller }, flow);
+        const author = call.metadata.get(AUTHOR_HEADER)[0]?.toString();
+        serve(call, { remote, caller: caller && withAuthor(caller, author) }, flow);
         // Resume only once the service is listening, because messages and the end of the call may have arrived already.
         queueMicrotask(() => call.resume());
       }

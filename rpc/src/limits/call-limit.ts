@@ -5,6 +5,7 @@
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Server, Socket } from "node:net";
 import { InvariantError } from "@rhea/common";
+import { AUTHOR_HEADER } from "../auth/author.js";
 import { PROOF_HEADER } from "../auth/cluster-key.js";
 import { SessionEnd } from "../internals/session-end.js";
 import { OWNER_CALLS } from "./call-flow.js";
@@ -28,6 +29,7 @@ const HEADERS: ReadonlySet<string> = new Set([
   "content-type",
   "grpc-timeout",
   PROOF_HEADER,
+  AUTHOR_HEADER,
 ]);
 const HEADER_BYTES = 1_024;
 

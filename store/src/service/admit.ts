@@ -25,7 +25,7 @@ import { clusterMismatch } from "../base/protocol.js";
 import { policyIn } from "../region/commands/policies.js";
 import { ruleOf } from "../region/commands/table.js";
 import { isWellFormedPack } from "../region/packs.js";
-import { mayRead, mayWrite } from "./grants.js";
+import { describeGrants, mayRead, mayWrite } from "./grants.js";
 import { isLimitedByQuota } from "./quotas.js";
 
 /**
@@ -34,6 +34,8 @@ import { isLimitedByQuota } from "./quotas.js";
  */
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
 const APPLIER_TEXT = /^[ -~]{1,400}$/;
+/** It begins the author's name, which must not pass for a person's. */
+const USERS_APPLIER_TEXT = /^RheaData [^()]+$/;
 
 /**
  * The store's hello; with an error where the client is refused. It must need no grants, because other stores read its
@@ -76,7 +78,7 @@ export function refusalOfRead(
   if (permissions === undefined || permissions instanceof RheaError) return permissions;
   return mayRead(permissions, read)
     ? undefined
-    : denied(caller, "has no grant to read all of these keys: rheactl user list shows its prefixes");
+    : denied(caller, `has no grant to read all of these keys: ${describeGrants("read", permissions.readable)}`);
 }
 
 /** Reads a command, or says why this caller cannot have it proposed. */
@@ -100,6 +102,8 @@ export function admitCommand(
   if (command.applier !== "" && !APPLIER_TEXT.test(command.applier))
     return new RheaError("INVALID_ARGUMENT", "an applier has up to 400 characters of printable ASCII");
   if (permissions === undefined) return command;
+  if (command.applier !== "" && !USERS_APPLIER_TEXT.test(command.applier))
+    return new RheaError("INVALID_ARGUMENT", 'a user\'s applier begins with "RheaData ", and has no parentheses');
   if (ruleOf(command).from === "admin")
     return new RheaError("PERMISSION_DENIED", `${nameOf(command)} needs an administrator's certificate`);
   if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)
@@ -109,7 +113,7 @@ export function admitCommand(
     );
   return mayWrite(permissions, command)
     ? command
-    : denied(caller, "has no grant to write all of these keys: rheactl user list shows its prefixes");
+    : denied(caller, `has no grant to write all of these keys: ${describeGrants("write", permissions.writable)}`);
 }
 
 /** The error for an admitted command whose caller is over its quota. The region may still let it pass. */

@@ -21,6 +21,16 @@ export function permissionsOf(grants: readonly Grant[]): Permissions {
   return { readable: spansOf(grants), writable: spansOf(grants.filter(({ access }) => access === "write")) };
 }
 
+/** For a refusal: the prefixes that a user may read or write, without RheaData's records. */
+export function describeGrants(access: "read" | "write", ranges: readonly KeyRange[]): string {
+  const quoted = (key: string): string => JSON.stringify(Buffer.from(key, "latin1").toString().slice(0, 100));
+  const prefixes = ranges
+    .filter(({ start }) => !start.startsWith(RECORD_PREFIX))
+    // The ranges of adjacent prefixes are merged.
+    .map(({ start, end }) => quoted(start) + (end === prefixRange(start).end ? "" : ` up to ${quoted(end ?? "")}`));
+  return prefixes.length === 0 ? `it may ${access} no keys` : `it may ${access} under ${prefixes.join(", ")}`;
+}
+
 /** The keys of the RheaData inventories that a transaction writes. Other ownership records end in a slash. */
 export function inventoriesOf({ entries }: Command): string[] {
   const keys = entries.filter(isWrite).map(({ key }) => Buffer.from(key).toString());

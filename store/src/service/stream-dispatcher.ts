@@ -79,6 +79,8 @@ export class StreamDispatcher {
   readonly #slow: SlowCallReporter;
   readonly #times: RequestTimes;
   readonly #writer: StreamWriter;
+  /** The author of the stream's writes. */
+  readonly #sender: WriteSender;
 
   constructor(stream: RpcContext, store: Store, limits: StreamLimits) {
     this.#stream = stream;
@@ -87,6 +89,8 @@ export class StreamDispatcher {
     this.#slow = new SlowCallReporter(stream, limits.user, store.options.env.logger, store.engine.counters);
     this.#times = new RequestTimes(store.options.env.clock, store.replies, this.#slow);
     this.#writer = new StreamWriter(store.engine);
+    const [{ writer }, author] = [limits.user, stream.caller?.author];
+    this.#sender = author === undefined ? writer : { ...writer, name: `${author} (as ${writer.name})` };
   }
 
   /** Returns the error to answer with if the operation did not start. Otherwise the message's sink gets the answer. */
@@ -165,7 +169,7 @@ export class StreamDispatcher {
 
   #writerOf(command: Command): WriteSender {
     const { applier } = command;
-    const { writer } = this.#limits.user;
+    const writer = this.#sender;
     if (applier !== "") return { ...writer, name: `${applier} (${writer.name})`, inventories: inventoriesOf(command) };
     // Any user can name an epoch, but only administrators restore.
     const isRestore = this.restoreEpoch !== 0 && this.#stream.caller?.role !== "client";

@@ -30,7 +30,10 @@ function disturbClock({ cluster }: World, isGross: boolean): void {
   later(500, 3_000, () => store.jumpWall(store.engine === engine ? -deltaMs : 0));
 }
 
-/** `isGross`: towards the end, clocks are wrong by minutes or days. */
+/**
+ * `isGross`: towards the end, clocks are wrong by minutes or days. Nobody reads then, because a correction returns to
+ * times that may have been read.
+ */
 interface Load {
   readonly forMs: number;
   readonly isGross: boolean;
@@ -45,19 +48,22 @@ async function runLoad(
 ) {
   const { cluster } = world;
   const { queue, random } = cluster;
+  const endMs = queue.nowMs + forMs;
+  const mayBeGross = (): boolean => isGross && queue.nowMs > endMs - forMs / 3;
   const ending = new AbortController();
   const callers = Array.from({ length: WRITERS + READERS }, async (_, at) => {
     const env = processEnvironment(cluster, `caller${at}`);
     const kv = createClient({ pd: cluster.pd, timeoutMs: 20_000 }, env);
     while (!ending.signal.aborted) {
-      await (at < WRITERS ? workload.write(kv) : workload.read(kv));
+      if (at < WRITERS) await workload.write(kv);
+      else if (!mayBeGross()) await workload.read(kv);
       await sleep(env.scheduler, random.between(0, 200));
     }
     await kv.close();
   });
-  for (const endMs = queue.nowMs + forMs; queue.nowMs < endMs;) {
+  while (queue.nowMs < endMs) {
     await queue.runUntil(queue.nowMs + random.between(500, 3_000));
-    if (random.chance(0.3)) disturbClock(world, isGross && queue.nowMs > endMs - forMs / 3);
+    if (random.chance(0.3)) disturbClock(world, mayBeGross());
     else injectFault(cluster, workload.splitKeys, 2_000);
   }
   cluster.heal();

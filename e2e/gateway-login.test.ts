@@ -251,7 +251,9 @@ describe("a gateway under TLS", function () {
 
   it("names the ServiceAccount of a refusal in the audit log, and never its token", async () => {
     await send("/v1/kv?prefix=bob/", bearer("ada")).then(text);
-    await gateway.says(/"ada","serviceAccount":"team\/ada","address":"127.*"start":"bob\/","end":"bob0".*"denied"/);
+    await gateway.says(
+      /"ada","serviceAccount":"team\/ada","author":"system:serviceaccount:team:ada","address":"127.*"start":"bob\/","end":"bob0".*"denied"/,
+    );
     await get(bearer("stray"));
     await gateway.says(/"user":"","serviceAccount":"team\/stray".*"keys":\["ada\/1"\],"outcome":"denied"/);
     assert.doesNotMatch(gateway.said(), /e30\./);

@@ -1,23 +1,29 @@
 /** People and jobs log in as themselves: a real gateway, stores and OIDC provider. */
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { callOnce, subjectId, type GatewayOptions, type Subject } from "@rhea/common";
-import { nodeRng } from "@rhea/common/env-node";
+import { listenOn, nodeRng } from "@rhea/common/env-node";
 import { createCa } from "@rhea/operator";
 import { APPLIER, KvMethods, PdMethods, policyCallsOf } from "@rhea/proto";
 import { TUNNEL_PATH, gatewayNet, grpcNet } from "@rhea/rpc";
 import { SignJWT, UnsecuredJWT, decodeJwt, type JWTPayload } from "jose";
 import { WebSocket, createWebSocketStream } from "ws";
+import { Driver } from "./clients/driver.js";
+import { PYTHON, go, hasClientTools } from "./harness/clients.js";
 import { LoginGateway } from "./harness/login-gateway.js";
 import { AUDIENCE, OidcIssuer, logInAt } from "./harness/oidc-issuer.js";
+import { inClone } from "./harness/page.js";
 import { responseTo } from "./harness/probes.js";
-import { PROGRAMS, launch, run, until } from "./harness/process.js";
+import { PROGRAMS, areInstalled, launch, until } from "./harness/process.js";
 import { CLUSTER_ID, PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const [READER, WRITER] = ["developers.billing", "deploy.billing"];
@@ -75,7 +81,10 @@ describe("logins of people and jobs", function () {
   const setUsers = async (without?: Subject) => {
     const list = [READER, WRITER].map((user) => ({
       name: fullName(user),
-      grants: [{ prefix: "billing/", access: user === READER ? "read" : "write" }],
+      grants: [
+        { prefix: "billing/", access: user === READER ? "read" : "write" },
+        { prefix: ".rheadata/billing/", access: "read" },
+      ],
       subjects: { ids: SUBJECTS[fullName(user)]?.filter((one) => one !== without).map(subjectId) },
     }));
     await root.admin.setClusterConfig({ users: { list } });
@@ -218,7 +227,7 @@ describe("logins of people and jobs", function () {
       await kv.put("billing/d", "direct");
       assert.equal(await authorOf("billing/d"), fullName(WRITER));
       const commit = kv
-        .txn()
+        .atomic()
         .put("billing/d", "applied")
         .commit({ [APPLIER]: `${ON_CALL.name} (as deploy)` } as object);
       await assert.rejects(commit, /applier begins with/);
@@ -282,8 +291,8 @@ describe("logins of people and jobs", function () {
       const watch = await kv.watch({ prefix: "billing/w/" });
       await assertWatchesEnd(expiring, async () => writeFileSync(renewed.tokenFile, await ci.sign(JOB)), /has expired/);
       await root.put("billing/w/1", "after");
-      for await (const event of watch) return assert.equal(String(event.key), "billing/w/1");
-      assert.fail("the watch has ended");
+      const next = await watch[Symbol.asyncIterator]().next();
+      assert.equal(next.done === true ? "the watch has ended" : String(next.value.key), "billing/w/1");
     });
   });
 
@@ -304,35 +313,66 @@ describe("logins of people and jobs", function () {
     assert.match(await http("GET", "billing/a", old), /^401 .*not signed by a key/);
   });
 
-  it("lets a pipeline run rheactl with three variables and the CA", async () => {
-    const { user, tokenFile } = await job();
-    const env = {
-      RHEA_ENDPOINTS: gateway.url,
-      RHEA_USER: user,
-      RHEA_TOKEN_FILE: tokenFile,
-      RHEA_CA_FILE: gateway.caFile,
-    };
-    const rheactl = (line: string) => run(PROGRAMS.rheactl, line.split(" "), { env });
-    const spec = { clusterName: "demo", prefix: "billing/", data: { a: "2" } };
-    const file = gateway.write("data.yaml", {
+  it("runs the jobs of the guide, which diff and write with no stored secret (needs curl and jq)", async function () {
+    if (!areInstalled("curl", "jq")) this.skip();
+    const token = await ci.sign(JOB);
+    const runner = createServer(({ url, headers }, response) => {
+      const isAsked = headers.authorization === "Bearer job" && url === "/?job=1&audience=rhea";
+      response.end(JSON.stringify(isAsked ? { value: token } : {}));
+    });
+    const tokenUrl = `http://${await listenOn(runner.unref(), "127.0.0.1:0", "the runner")}/?job=1`;
+    const spec = { clusterName: "demo", prefix: "billing/", data: { flag: "2" } };
+    gateway.write("config.yaml", {
       apiVersion: "rheakv.io/v1alpha1",
       kind: "RheaData",
       metadata: { name: "flags" },
       spec,
     });
-    assert.equal((await rheactl("put billing/e 1")).err, "");
-    assert.match((await rheactl("history billing/e")).out, /ci: repo:shop\/billing \(as deploy\.billing\./);
-    assert.match((await rheactl("scan")).err, /it may read under "billing\/"/);
-    console.log(await rheactl(`diff -f ${file} --cluster-name demo`));
+    const env = {
+      PATH: process.env["PATH"],
+      TMPDIR: gateway.at(),
+      GITHUB_SHA: "1",
+      CI_COMMIT_SHA: "1",
+      ID_TOKEN: token,
+      ACTIONS_ID_TOKEN_REQUEST_URL: tokenUrl,
+      ACTIONS_ID_TOKEN_REQUEST_TOKEN: "job",
+      RHEA_ENDPOINTS: gateway.url,
+      RHEA_USER: WRITER,
+      RHEA_CA_FILE: gateway.caFile,
+    };
+    const page = readFileSync(inClone("docs/guides/ci.md"), "utf8");
+    const scripts = [...page.matchAll(/(?:run: \||script:)\n([^`]+)```/g)].map(([, lines = ""]) => lines);
+    assert.equal(scripts.length, 2);
+    for (const lines of scripts) {
+      const script = `rheactl() { "${process.execPath}" "${PROGRAMS.rheactl}" "$@"; }\n${lines.replace(/^ +- /gm, "")}`;
+      await root.delete("billing/release");
+      const { stdout } = await promisify(execFile)("bash", ["-ec", script], { env, cwd: gateway.at() });
+      assert.match(stdout, /\+ billing\/flag: 2/);
+      assert.equal(await authorOf("billing/release"), `ci: repo:shop/billing (as ${fullName(WRITER)})`);
+    }
+    runner.close();
+  });
+
+  it("lets the Go and Python clients log in with a token file (needs Go and .ci/install python-client)", async function () {
+    if (!hasClientTools()) this.skip();
+    const { user, tokenFile } = await job();
+    const env = { PYTHONPATH: inClone("clients/python/src"), RHEA_TOKEN_FILE: tokenFile, RHEA_USER: user };
+    await go(["build", "-o", cluster.dataDir("driver"), "."], inClone("e2e/clients/driver"));
+    for (const command of [[cluster.dataDir("driver")], [PYTHON, inClone("e2e/clients/driver/main.py"), "blocking"]]) {
+      const [client, key] = [new Driver([...command, gateway.at(), gateway.url], env), `billing/${command.length}`];
+      await client.call("put", { key, value: "1" }).finally(() => client.signal("SIGKILL"));
+      assert.match((await authorOf(key)) ?? "", /^ci: repo:shop\/billing /);
+    }
   });
 
   it("logs a person in with rheactl, and renews the token through a rotation of the keys", async () => {
     const env = { XDG_CONFIG_HOME: cluster.dataDir("config") };
     const at = (file: string): string => join(env.XDG_CONFIG_HOME, "rhea", file);
-    const get = () => run(PROGRAMS.rheactl, ["--gateway-url", gateway.url, "get", "billing/a"], { env });
+    const rheactl = (...args: string[]) => launch(PROGRAMS.rheactl, args, undefined, { env, cwd: gateway.at() });
+    const get = () => rheactl("--gateway-url", gateway.url, "get", "billing/a").ended;
     const login = async (user: string, ...more: string[]) => {
       const args = ["login", gateway.url, "--issuer", "company", "--user", user, "--ca-file", gateway.caFile, ...more];
-      const running = launch(PROGRAMS.rheactl, args, undefined, { env });
+      const running = rheactl(...args);
       const [, page = ""] = await running.says(/to log in.*: (http\S+)\n/, 60_000);
       await logInAt(page, "dev");
       return running.ended;
@@ -345,14 +385,11 @@ describe("logins of people and jobs", function () {
 
     const first = readFileSync(at("token"), "utf8");
     await company.rotate();
-    writeFileSync(
-      at("login.json"),
-      readFileSync(at("login.json"), "utf8").replace(/"renewAtMs": \d+/, '"renewAtMs": 0'),
-    );
+    writeFileSync(at("login.json"), readFileSync(at("login.json"), "utf8").replace(/AtMs": \d+/g, 'AtMs": 0'));
     for (const { out, err } of await Promise.all([get(), get()])) assert.equal(out + err, "1\n");
     assert.notEqual(readFileSync(at("token"), "utf8"), first);
 
-    await run(PROGRAMS.rheactl, ["logout"], { env });
+    await rheactl("logout").ended;
     assert.ok(!existsSync(at("token")));
     assert.equal((await login(READER, "--device")).code, 0);
     assert.equal(decodeJwt(readFileSync(at("token"), "utf8")).sub, "dev");

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { RheaError, silentLogger, type TlsFiles } from "@rhea/common";
+import { GATEWAY_URI, RheaError, silentLogger, type TlsFiles } from "@rhea/common";
+import { describeCertificate } from "@rhea/operator";
 import { TenantMetrics } from "@rhea/operator/kubernetes";
 import { metricsOf } from "./harness/probes.js";
 import { PROGRAMS, rheactlOutput, run, until } from "./harness/process.js";
@@ -249,9 +250,14 @@ describe("a user's quota", function () {
     await rheactl(renew);
     const read = (path: string) => readFileSync(path, "utf8");
     assert.deepEqual(
-      [read(`${dir}/endpoints`), read(`${gatewayDir}/user-billing.crt`), JSON.parse(read(`${gatewayDir}/users.json`))],
-      [url, read(billing.certFile), [{ name: "billing" }]],
+      [read(`${dir}/endpoints`), JSON.parse(read(`${gatewayDir}/users.json`))],
+      [url, [{ name: "billing" }]],
     );
+    const [own, gateways] = [billing.certFile, `${gatewayDir}/user-billing.crt`].map((file) =>
+      describeCertificate(read(file)),
+    );
+    assert.deepEqual(gateways?.uris, [...(own?.uris ?? []), GATEWAY_URI]);
+    assert.ok(gateways.notBeforeMs >= (own?.notBeforeMs ?? Infinity));
     const kv = await connect({ credentialsDir: dir, timeoutMs: WAIT_MS });
     await until("the new user is known", () => kv.containsKey("billing/a/1").catch(() => false), WAIT_MS);
     await kv.close();

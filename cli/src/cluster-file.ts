@@ -233,11 +233,12 @@ function fromDirectories(search: ClusterSearch, hasTls: boolean): FoundCluster {
 }
 
 /**
- * Order: a gateway that is named; `--pd`; `--stores`; `--cluster-file`; `--data-dir`; RHEA_ENDPOINTS; RHEA_CLUSTER_FILE; RHEA_PD (with
- * RHEA_CLUSTER_ID); RHEA_CREDENTIALS_DIR; `.rhea/cluster.json` in the working directory, its parents and the project; a
- * Secret at /var/run/rhea; the saved login. A source of addresses alone takes the rest from RHEA_CREDENTIALS_DIR. A given `--cluster-id`
- * wins over any source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when
- * nothing is found, INVALID_CONFIG for a broken file or a wrong variable.
+ * Order: a gateway that is named; `--pd`; `--stores`; `--cluster-file`; `--data-dir`; RHEA_ENDPOINTS;
+ * RHEA_CLUSTER_FILE; RHEA_PD (with RHEA_CLUSTER_ID); RHEA_CREDENTIALS_DIR; `.rhea/cluster.json` in the working
+ * directory, its parents and the project; a Secret at /var/run/rhea; the saved login. A source of addresses alone takes
+ * the rest from RHEA_CREDENTIALS_DIR. A given `--cluster-id` wins over any source; so do TLS files by flag or variable
+ * over the cluster file's. Throws INVALID_ARGUMENT when nothing is found, INVALID_CONFIG for a broken file or a wrong
+ * variable.
  */
 export function findCluster(search: ClusterSearch): FoundCluster {
   const named = fromGatewayFlags(search);

@@ -23,6 +23,11 @@ type Config struct {
 	// rotate, and used only with https. Default: RHEA_CREDENTIALS_DIR, or else /var/run/rhea, if it exists.
 	// Without ca.crt, the system's CAs apply.
 	CredentialsDir string
+	// TokenFile has a token to log in with, such as a CI job's, and is read for each request. It needs https.
+	// Default: RHEA_TOKEN_FILE, or else the file token of CredentialsDir.
+	TokenFile string
+	// User is the user that a token acts as: NAME.NAMESPACE of a RheaUser. Default: RHEA_USER.
+	User string
 	// Timeout limits a call whose context has no deadline, but not a wait for a lock or for changes. Default: 30 s.
 	Timeout time.Duration
 	// Logger is warned of outages that a watch or a wait for a lock outlasts. Default: slog.Default().
@@ -38,6 +43,7 @@ type Client struct {
 	endpoints   []string
 	failures    atomic.Uint64 // selects the endpoint
 	credentials credentials
+	bearer      bearer
 	connections connections
 	login       login
 	timeout     time.Duration
@@ -63,6 +69,9 @@ func New(config Config) (*Client, error) {
 	c.trace, c.calls.client, c.renewals.client, c.lockWaiters.queues = config.Trace, c, c, map[string]*lockQueue{}
 	var err error
 	if c.credentials, c.endpoints, err = locate(config); err != nil {
+		return nil, err
+	}
+	if c.bearer, err = bearerOf(config, c.endpoints); err != nil {
 		return nil, err
 	}
 	c.connections.credentials = c.credentials

@@ -219,12 +219,15 @@ func (c *Client) open(ctx context.Context, r *request, turn uint64) (*http.Respo
 	maps.Copy(outgoing.Header, r.header)
 	outgoing.Header.Set("User-Agent", "rhea-go/"+version)
 	if outgoing.URL.Scheme == "https" {
-		token, err := c.credentials.token()
+		token, err := c.bearer.token(c.credentials)
 		if err != nil {
 			return nil, connectionError(err, false)
 		}
 		if token != "" {
 			outgoing.Header.Set("Authorization", "Bearer "+token)
+		}
+		if c.bearer.user != "" {
+			outgoing.Header.Set("Rhea-User", c.bearer.user)
 		}
 	}
 	incoming, err := c.connections.client().Do(outgoing)

@@ -1,4 +1,4 @@
-/** RHEA_CREDENTIALS_DIR and RHEA_ENDPOINTS, which the Go and Python clients read by the same rules. */
+/** The variables that choose a cluster and credentials, which the Go and Python clients read by the same rules. */
 import { RheaError } from "./errors.js";
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -31,4 +31,11 @@ export function pdEndpointsOf(env: Variables): string[] | undefined {
     "INVALID_CONFIG",
     "RHEA_ENDPOINTS has only gateways, but this program needs PD: add its host:port",
   );
+}
+
+/** What the variables say of a login by token: the first gateway, the user and the file. Throws INVALID_CONFIG. */
+export function tokenLoginOf(env: Variables): Readonly<Record<"url" | "user" | "tokenFile", string | undefined>> {
+  const entries = env["RHEA_ENDPOINTS"]?.split(",").map((entry) => entry.trim());
+  const url = entries?.find((entry) => GATEWAY_URL.test(entry));
+  return { url, user: read(env, "RHEA_USER"), tokenFile: read(env, "RHEA_TOKEN_FILE") };
 }

@@ -107,4 +107,4 @@ export type { CertificateExpiry } from "./certificate-expiry.js";
 export { VERSION_RADIX, encodeVersion } from "./key-version.js";
 export { TRACE_BYTES, traceAt, traceparentAt, writeTrace } from "./traceparent.js";
 export { SLOW_CALL_MS, SlowCallLog, type SlowCallCounts } from "./slow-call-log.js";
-export { credentialsDirOf, pdEndpointsOf } from "./connection-variables.js";
+export { credentialsDirOf, pdEndpointsOf, tokenLoginOf } from "./connection-variables.js";

@@ -3,11 +3,30 @@ import { randomUUID } from "node:crypto";
 import { createServer, type RequestListener } from "node:http";
 import { listenOn } from "@rhea/common/env-node";
 import { SignJWT, exportJWK, generateKeyPair, type JWK, type JWTPayload } from "jose";
-import { Provider, type Configuration } from "oidc-provider";
+import { Provider, type Adapter, type AdapterPayload, type Configuration } from "oidc-provider";
 
 export const AUDIENCE = "rhea";
 
+/** By kind and id. The provider's own storage would not outlast a change of keys. */
+const records = new Map<string, Map<string, AdapterPayload>>();
+
+function adapter(kind: string): Adapter {
+  const own = records.getOrInsert(kind, new Map());
+  return {
+    upsert: async (id, payload) => void own.set(id, payload),
+    find: async (id) => own.get(id),
+    findByUid: async (uid) => own.values().find((one) => one.uid === uid),
+    findByUserCode: async (code) => own.values().find((one) => one.userCode === code),
+    consume: async (id) => void own.set(id, { ...own.get(id), consumed: Math.floor(Date.now() / 1_000) }),
+    destroy: async (id) => void own.delete(id),
+    async revokeByGrantId(grantId) {
+      for (const [id, one] of own) if (one.grantId === grantId) own.delete(id);
+    },
+  };
+}
+
 const CONFIGURATION: Configuration = {
+  adapter,
   clients: [
     {
       client_id: AUDIENCE,
@@ -50,7 +69,7 @@ export class OidcIssuer {
     await this.rotate();
   }
 
-  /** Replaces the signing key. Grants outlast it, because the provider's storage is shared within the process. */
+  /** Replaces the signing key, and withdraws the old one. */
   async rotate(): Promise<void> {
     const { privateKey } = await generateKeyPair("RS256", { extractable: true });
     this.#key = { ...(await exportJWK(privateKey)), kid: randomUUID() };

@@ -46,6 +46,8 @@ function environmentOf(program: string): NodeJS.ProcessEnv {
   const env = Object.entries(process.env).filter(([name]) => !name.startsWith("RHEA_") && name !== "NODE_OPTIONS");
   // No test leaves a cache in the home folder, or finds that of another.
   if (program === PROGRAMS.rheactl) env.push(["RHEA_CACHE_DIR", process.env["RHEA_CACHE_DIR"] ?? ""]);
+  // Nor does it use the login of whoever runs it.
+  if (program === PROGRAMS.rheactl) env.push(["XDG_CONFIG_HOME", "/nonexistent"]);
   return { ...Object.fromEntries(env), ...memberEnvironmentOn(availableParallelism()), RHEA_INSECURE: "true" };
 }
 

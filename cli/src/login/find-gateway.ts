@@ -1,6 +1,7 @@
 /** Finds the gateway and the credentials for it: by flag, by variable, or from `rheactl login`. */
-import { resolve } from "node:path";
-import { RheaError, type GatewayOptions, type TlsFiles } from "@rhea/common";
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { RheaError, credentialsDirOf, tokenLoginOf, type GatewayOptions, type TlsFiles } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
 import { loginFolder, readLogin, tokenFileIn } from "./saved-login.js";
 
@@ -15,19 +16,16 @@ export interface GatewaySearch {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-function variable({ env }: GatewaySearch, name: string): string | undefined {
-  if (env[name]?.trim() === "") throw new RheaError("INVALID_CONFIG", `${name} is empty: give it a value, or unset it`);
-  return env[name];
-}
-
 /** What the flags and variables say. */
 export function givenCredentials(search: GatewaySearch): Omit<GatewayOptions, "url"> {
   const { cwd, env, tls } = search;
   const path = (file: string | undefined) => (file ? resolve(cwd, expandHome(file, cwd)) : undefined);
+  const [{ user, tokenFile }, folder] = [tokenLoginOf(env), path(credentialsDirOf(env))];
+  const folderCa = folder !== undefined && existsSync(join(folder, "ca.crt")) ? join(folder, "ca.crt") : undefined;
   return {
-    user: search.user ?? variable(search, "RHEA_USER"),
-    tokenFile: path(search.tokenFile ?? variable(search, "RHEA_TOKEN_FILE")),
-    caFile: path(tls?.caFile ?? env["RHEA_CA_FILE"]),
+    user: search.user ?? user,
+    tokenFile: path(search.tokenFile ?? tokenFile),
+    caFile: path(tls?.caFile ?? env["RHEA_CA_FILE"]) ?? folderCa,
     certFile: path(tls?.certFile ?? env["RHEA_CERT_FILE"]),
     keyFile: path(tls?.keyFile ?? env["RHEA_KEY_FILE"]),
   };
@@ -54,12 +52,10 @@ export function savedGateway(search: GatewaySearch, url?: string): GatewayOption
  * INVALID_ARGUMENT for a token without a gateway, since the command would otherwise run with other credentials.
  */
 export function namedGateway(search: GatewaySearch): GatewayOptions | undefined {
-  const given = givenCredentials(search);
-  const listed = search.env["RHEA_ENDPOINTS"]?.match(/https?:\/\/[^\s,]+/)?.[0];
-  const wantsGateway = (given.tokenFile ?? given.user) !== undefined;
-  const url = search.gatewayUrl ?? (wantsGateway ? listed : undefined);
+  const { url: listed, user, tokenFile } = tokenLoginOf(search.env);
+  if ((search.gatewayUrl ?? search.tokenFile ?? search.user ?? tokenFile ?? user) === undefined) return undefined;
+  const [given, url] = [givenCredentials(search), search.gatewayUrl ?? listed];
   const hasCredentials = (given.tokenFile ?? given.certFile ?? given.keyFile) !== undefined;
-  if (url === undefined && !wantsGateway) return undefined;
   const found = (hasCredentials ? undefined : savedGateway(search, url)) ?? (url && { ...given, url });
   if (found) return found;
   const advice = "pass --gateway-url, set RHEA_ENDPOINTS to its URL, or run rheactl login";

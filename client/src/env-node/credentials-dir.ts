@@ -1,7 +1,14 @@
 /** Completes the connection options from the environment and a mounted Secret of a user. */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { RheaError, credentialsDirOf, pdEndpointsOf, type TlsFiles } from "@rhea/common";
+import {
+  RheaError,
+  credentialsDirOf,
+  pdEndpointsOf,
+  tokenLoginOf,
+  type GatewayOptions,
+  type TlsFiles,
+} from "@rhea/common";
 import { POD_CREDENTIALS } from "@rhea/common/kubernetes";
 import type { ConnectOptions } from "../options.js";
 
@@ -27,6 +34,17 @@ export function withCredentialsDir<T extends Options>(given: T, env: NodeJS.Proc
   if (named !== undefined) return withSecret(options, named, "RHEA_CREDENTIALS_DIR");
   const isMounted = !hasAddress && existsSync(resolve(POD_CREDENTIALS, "cluster.json"));
   return isMounted ? withSecret(options, POD_CREDENTIALS, "the default credentialsDir") : options;
+}
+
+/** The login that RHEA_TOKEN_FILE asks for, unless the options choose a cluster. Throws INVALID_CONFIG. */
+export function gatewayInVariables(given: Options, env: NodeJS.ProcessEnv): GatewayOptions | undefined {
+  if ((given.pd ?? given.stores ?? given.tls ?? given.credentialsDir) !== undefined) return undefined;
+  const { url, user, tokenFile } = tokenLoginOf(env);
+  if (tokenFile === undefined) return undefined;
+  if (url === undefined)
+    throw new RheaError("INVALID_CONFIG", "RHEA_TOKEN_FILE needs a gateway: add its URL to RHEA_ENDPOINTS");
+  const caFile = resolve(credentialsDirOf(env) ?? POD_CREDENTIALS, "ca.crt");
+  return { url, user, tokenFile, caFile: existsSync(caFile) ? caFile : undefined };
 }
 
 function withSecret<T extends Options>(options: T, directory: string, source: string): T {

@@ -7,7 +7,7 @@ import type { Admin } from "../admin/admin.js";
 import { checkConnect } from "../arguments/connect.js";
 import type { ClientEnvironment } from "../environment.js";
 import type { ConnectOptions } from "../options.js";
-import { withCredentialsDir } from "./credentials-dir.js";
+import { gatewayInVariables, withCredentialsDir } from "./credentials-dir.js";
 import { fileCache } from "./file-cache.js";
 
 const warn = ({ message, code }: RheaError): void => process.emitWarning(message, { type: "RheaWarning", code });
@@ -35,7 +35,10 @@ export interface Connection {
    * while PD is down. It is made if it is missing. Absent or empty: nothing is kept.
    */
   readonly cacheDir?: string | undefined;
-  /** Connects through the cluster's gateway, for example with a token, in place of `pd`, `stores` and `tls`. */
+  /**
+   * Connects through the cluster's gateway, in place of `pd`, `stores` and `tls`. Default, if RHEA_TOKEN_FILE is set
+   * and the options choose no cluster: that token, RHEA_USER, and the first URL in RHEA_ENDPOINTS.
+   */
   readonly gateway?: GatewayOptions | undefined;
 }
 
@@ -44,12 +47,13 @@ const variablesFor = ({ net }: Partial<ClientEnvironment>): NodeJS.ProcessEnv =>
 
 /** Fills in the addresses and credentials that the options leave out. */
 function completed<T extends ConnectOptions & Connection>(given: T, environment: Partial<ClientEnvironment>): T {
-  const { gateway, pd = [], stores = [], tls, dial, credentialsDir } = given;
+  const { pd = [], stores = [], tls, dial, credentialsDir } = given;
+  const gateway = given.gateway ?? gatewayInVariables(given, variablesFor(environment));
   if (gateway === undefined) return withCredentialsDir(given, variablesFor(environment));
   if ([...pd, ...stores].length > 0 || (tls ?? dial ?? environment.net) !== undefined || Boolean(credentialsDir))
     throw new RheaError("INVALID_ARGUMENT", "option gateway replaces pd, stores, tls, dial, credentialsDir and net");
   const addresses = [gatewayAddress(gateway)];
-  return { ...given, pd: addresses, stores: addresses, cacheDir: "" };
+  return { ...given, gateway, pd: addresses, stores: addresses, cacheDir: "" };
 }
 
 function nodeEnvironment(

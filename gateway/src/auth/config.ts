@@ -24,7 +24,7 @@ export const AUTH_CONFIG = {
   usersDir: {
     type: "string",
     isPath: true,
-    doc: "folder with users.json and any users-N.json, the stores' ca.crt, and each user-NAME.crt and user-NAME.key; reloaded when they change",
+    doc: "folder with users.json and any users-N.json, the stores' ca.crt, each user-NAME.crt and user-NAME.key, and any subjects.json, issuers.json and login-ca.crt; reloaded when they change",
   },
   "tokenReview.audience": { type: "string", doc: "accept Kubernetes ServiceAccount tokens for this audience" },
   "tokenReview.url": { type: "string", doc: "https URL of the Kubernetes API server; default: that of the pod" },

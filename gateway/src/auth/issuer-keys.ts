@@ -28,8 +28,8 @@ interface Source {
   readonly jwks?: object;
 }
 
-function isSecure(text: unknown, allowsLoopback: boolean): text is string {
-  const { protocol, hostname } = URL.parse(String(text)) ?? {};
+function isSecure(text: string, allowsLoopback: boolean): boolean {
+  const { protocol, hostname } = URL.parse(text) ?? {};
   return protocol === "https:" || (allowsLoopback && protocol === "http:" && isLoopbackAddress(`${hostname ?? ""}:1`));
 }
 
@@ -106,7 +106,8 @@ export class IssuerKeys {
     const document = `${url.replace(/\/$/, "")}/.well-known/openid-configuration`;
     const { issuer, jwks_uri: keysUrl } = await getJson(document, ca, signal);
     if (issuer !== url) throw new Error(`${document} is of the issuer ${String(issuer).slice(0, 200)}, not of ${url}`);
-    if (!isSecure(keysUrl, url.startsWith("http:"))) throw new Error(`${document} has no https URL as its jwks_uri`);
+    if (typeof keysUrl !== "string" || !isSecure(keysUrl, url.startsWith("http:")))
+      throw new Error(`${document} has no https URL as its jwks_uri`);
     const { keys } = await getJson(keysUrl, ca, signal);
     return createLocalJWKSet({ keys } as JSONWebKeySet);
   }

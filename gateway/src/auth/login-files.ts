@@ -54,7 +54,7 @@ export class LoginFiles {
     const loaded = files.map(([name, bytes]) => name + bytes.toString("latin1")).join("\0");
     if (loaded === this.#loaded) return;
     const earlier = this.issuers;
-    [this.#loaded, this.#subjects, this.issuers, this.loginCas] = [loaded, new Map(), [], []];
+    [this.#loaded, this.#subjects, this.issuers, this.loginCas] = [loaded, new Map<string, Subject[]>(), [], []];
     for (const [name, bytes] of files)
       this.#orIgnore(name, () => {
         const text = decodeText(bytes, name);

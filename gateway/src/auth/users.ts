@@ -92,7 +92,7 @@ export class Users {
     }, RELOAD_MS).unref();
   }
 
-  /** `account`: `NAMESPACE/NAME`. Rejects with PERMISSION_DENIED unless exactly one user, or the named one, lists it. */
+  /** `account`: `NAMESPACE/NAME`. Rejects with PERMISSION_DENIED unless one user alone, or the named one, lists it. */
   async loginAsServiceAccount(account: string, named: string | undefined): Promise<Login> {
     const [namespace = "", name = ""] = account.split("/");
     const subject = serviceAccountSubject({ namespace, name });

@@ -139,7 +139,9 @@ export class Relay {
     this.#countedBytes = bytes;
   }
 
-  /** A refused caller is only disconnected. It may have a new token by now, and otherwise learns why when it returns. */
+  /**
+   * A refused caller is only disconnected. It may have a new token by now, and otherwise learns why when it returns.
+   */
   async #check(): Promise<void> {
     const { exchanges, request, login } = this.#deps;
     this.#mayRefresh = true;

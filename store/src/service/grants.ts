@@ -27,7 +27,7 @@ export function describeGrants(access: "read" | "write", ranges: readonly KeyRan
   const prefixes = ranges
     .filter(({ start }) => !start.startsWith(RECORD_PREFIX))
     // The ranges of adjacent prefixes are merged.
-    .map(({ start, end }) => quoted(start) + (end === prefixRange(start).end ? "" : ` up to ${quoted(end ?? "")}`));
+    .map(({ start, end }) => quoted(start) + (end === prefixRange(start).end ? "" : ` up to ${quoted(end)}`));
   return prefixes.length === 0 ? `it may ${access} no keys` : `it may ${access} under ${prefixes.join(", ")}`;
 }
 

@@ -71,13 +71,21 @@ class Client:
         endpoints: str | Sequence[str] | None = None,
         *,
         credentials_dir: str | os.PathLike[str] | None = None,
+        token_file: str | os.PathLike[str] | None = None,
+        user: str | None = None,
         timeout: float = 30,
         trace: Trace | None = None,
         traceparent: Traceparent | None = None,
     ) -> None:
         """Takes the arguments of AsyncClient."""
         self._client = _OnThreads(
-            endpoints, credentials_dir=credentials_dir, timeout=timeout, trace=trace, traceparent=traceparent
+            endpoints,
+            credentials_dir=credentials_dir,
+            token_file=token_file,
+            user=user,
+            timeout=timeout,
+            trace=trace,
+            traceparent=traceparent,
         )
 
     def __enter__(self) -> Self:

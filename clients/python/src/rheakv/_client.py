@@ -63,6 +63,8 @@ class AsyncClient:
         endpoints: str | Sequence[str] | None = None,
         *,
         credentials_dir: str | os.PathLike[str] | None = None,
+        token_file: str | os.PathLike[str] | None = None,
+        user: str | None = None,
         timeout: float = 30,
         trace: Trace | None = None,
         traceparent: Traceparent | None = None,
@@ -76,6 +78,11 @@ class AsyncClient:
         rotate, and used only with https. Default: RHEA_CREDENTIALS_DIR, or else /var/run/rhea, if it exists.
         Without ca.crt, the system's CAs apply.
 
+        `token_file` has a token to log in with, such as a CI job's, and is read again when it changes. It needs https.
+        Default: RHEA_TOKEN_FILE, or else the file token of `credentials_dir`.
+
+        `user` is the user that a token acts as: NAME.NAMESPACE of a RheaUser. Default: RHEA_USER.
+
         `timeout` is the default limit of a call with all its retries, but not of a wait for a lock or for changes.
 
         `trace` gets the name of each call and its key or prefix, and returns a context manager that the call runs in.
@@ -84,7 +91,7 @@ class AsyncClient:
         `traceparent` is called inside that context manager, and returns the call's W3C traceparent or None. A store
         logs it if the call is slow.
         """
-        self._config = Config(self._runtime, endpoints, credentials_dir, timeout, trace, traceparent)
+        self._config = Config(self._runtime, endpoints, credentials_dir, timeout, trace, traceparent, token_file, user)
 
     async def __aenter__(self) -> Self:
         return self

@@ -179,9 +179,12 @@ class Pool:
                 self.close_idle(now())
 
     def headers(self, endpoint: Endpoint) -> list[tuple[str, str]]:
-        agent = ("User-Agent", f"rhea-python/{__version__}")
-        token = endpoint.is_tls and self._credentials.token()
-        return [agent, ("Authorization", f"Bearer {token}")] if token else [agent]
+        headers = [("User-Agent", f"rhea-python/{__version__}")]
+        if endpoint.is_tls and (token := self._credentials.token()):
+            headers.append(("Authorization", f"Bearer {token}"))
+        if endpoint.is_tls and (user := self._credentials.user):
+            headers.append(("Rhea-User", user))
+        return headers
 
     def close(self) -> None:
         self.is_closed = True

@@ -12,9 +12,13 @@ Stamp = tuple[int, int, int] | None
 class Credentials:
     """A file is read again only if its metadata has changed."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, token_file: Path | None, user: str | None) -> None:
+        self.user = user
         self._directory = directory.absolute()
         self._paths = [str(self._directory / name) for name in ("token", "ca.crt", "tls.crt", "tls.key")]
+        self._needs_token = token_file is not None
+        if token_file is not None:
+            self._paths[0] = str(token_file.absolute())
         self._token: tuple[Stamp, str] = (None, "")
         self._trust: tuple[list[Stamp], Trust] | None = None
 
@@ -30,6 +34,8 @@ class Credentials:
             if not (token.isascii() and token.isprintable()):
                 raise OSError(f"{self._paths[0]} must hold one line of ASCII")
             self._token = stamp, token
+        if self._needs_token and not self._token[1]:  # or the request would log in with the directory's certificate
+            raise OSError(f"the token file {self._paths[0]} is missing or empty")
         return self._token[1]
 
     def trust(self) -> Trust:

@@ -10,11 +10,15 @@ from ._credentials import Credentials
 
 POD_CREDENTIALS = "/var/run/rhea"
 GATEWAY_URL = re.compile(r"https?://\S+")
+USER_NAME = re.compile(r"[a-z0-9.-]+")
 PD_ADDRESS = re.compile(r"([\w.-]+|\[[\da-fA-F:.]+\]):\d{1,5}", re.ASCII)
 
 
 def locate(
-    endpoints: str | Sequence[str] | None, credentials_dir: str | os.PathLike[str] | None
+    endpoints: str | Sequence[str] | None,
+    credentials_dir: str | os.PathLike[str] | None,
+    token_file: str | os.PathLike[str] | None,
+    user: str | None,
 ) -> tuple[list[Endpoint], Credentials]:
     """Raises ValueError."""
     if credentials_dir == "":
@@ -25,16 +29,24 @@ def locate(
     if named and not needs_tls and not (directory / "endpoints").exists():
         source = "RHEA_CREDENTIALS_DIR" if credentials_dir is None else "credentials_dir"
         raise ValueError(f"{source}: the directory {named} has no ca.crt, token, tls.crt or endpoints")
+    token = _variable("RHEA_TOKEN_FILE") if token_file is None else token_file
+    if token is not None and not Path(token).is_file():
+        raise ValueError(f"the token file {os.fspath(token)!r} does not exist")
+    user = _variable("RHEA_USER") if user is None else user
+    if user is not None and not USER_NAME.fullmatch(user):
+        raise ValueError(f"{user!r} is no user's name: that of a RheaUser is NAME.NAMESPACE")
+    are_credentials_given = (needs_tls and credentials_dir is not None) or token_file is not None
+    needs_tls = needs_tls or token is not None
     if endpoints is not None:
         # A program that names an http URL itself wants no credentials from its environment.
         urls = [endpoints] if isinstance(endpoints, str) else endpoints
-        parsed = _parse("endpoints", urls, needs_tls=needs_tls and credentials_dir is not None)
+        parsed = _parse("endpoints", urls, needs_tls=are_credentials_given)
     elif listed := _variable("RHEA_ENDPOINTS"):
         parsed = _parse("RHEA_ENDPOINTS", _gateways_in(listed), needs_tls=needs_tls)
     else:
         path = directory / "endpoints"
         parsed = _parse(str(path), _read_endpoints(path), needs_tls=needs_tls)
-    return parsed, Credentials(directory)
+    return parsed, Credentials(directory, None if token is None else Path(token), user)
 
 
 def _variable(name: str) -> str | None:

@@ -231,11 +231,14 @@ class Config:
         timeout: float,
         trace: Trace | None,
         traceparent: Traceparent | None,
+        token_file: str | os.PathLike[str] | None,
+        user: str | None,
     ) -> None:
         if not timeout > 0:
             raise ValueError(f"timeout must be positive, not {timeout}")
         self._timeout, self._trace, self._traceparent = timeout, trace, traceparent
-        self._gateways = Gateways(Pool(runtime, *locate(endpoints, credentials_dir)), timeout, traceparent)
+        pool = Pool(runtime, *locate(endpoints, credentials_dir, token_file, user))
+        self._gateways = Gateways(pool, timeout, traceparent)
         self._inherited: list[Gateways] = []
         """A child keeps these sockets open, because an event loop that it has inherited may know their numbers."""
 

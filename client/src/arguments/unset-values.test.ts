@@ -20,7 +20,7 @@ const READS = words(`
   atomic get getEntry containsKey ttl getLatestSequence multiGet scan scanPage snapshot reverseScan iterator sequences
   watch cache watchLock locks usage getTimestamp getTimestamps ready lock elect clusterInfo userUsage stores members
   regions operations storeWait storeSpace keptOn planRecovery guests rows describe names compare tenantLoads
-  history scanHistory getAt scanAt planRollback
+  history scanHistory getAt scanAt planRollback describeWithAuth
 `);
 
 /** Undefined and null, which stand for leaving it out, cannot make a call delete, overwrite or grant more. */
@@ -30,6 +30,7 @@ const MAY_BE_UNSET = words(`
   force release into incomplete isUnthrottled fromCopies lost revisionMargin sequenceMargin hasData authorities
   request.storeId fromStoreId peerId splitKey targetRegionId keep.ms cutoverId addGuest.guest.name
   grants weight quotaBytes sharedQuota create.keyspace settings owner forLoading replacesId originId follows loadId
+  subjects
 `);
 /** So it is for all fields of these: a setting that stays, a number that is not raised, or data that is only added. */
 const ALL_OPTIONAL =

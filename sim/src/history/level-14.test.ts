@@ -12,16 +12,43 @@ const finish = <T>({ cluster }: World, call: Promise<T>) => finishCall(cluster, 
 const wait = ({ cluster: { queue } }: World, ms: number) => queue.runUntil(queue.nowMs + ms);
 const listed = (kv: RheaClient) => Array.fromAsync(kv.scanHistory({ prefix: "t/" }));
 
+/** Makes the stores propose at level 14, and returns the function that ends it. */
+function proposeAtLevel14({ cluster }: World): () => void {
+  const levels = cluster
+    .stores()
+    .flatMap(({ engine }) => [...engine!.internals()].slice(0, 1))
+    .map(({ context }) => mock.getter(context, "featureLevel", () => 14));
+  return () => {
+    for (const level of levels) level.mock.restore();
+  };
+}
+
 describe("history of level 14 @slow", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
+
+  it("keeps every version when a new leader writes before it knows of level 15", async () => {
+    const world = await start(1, 1);
+    const { kv } = world;
+    await finish(
+      world,
+      policyCallsOf(kv).set({ prefix: "t/", name: "t", history: { versions: 9, maxAgeMs: 86_400_000 } }),
+    );
+    for (const value of ["1", "2", "3"]) await finish(world, kv.put("t/a", value));
+    const raiseLevel = proposeAtLevel14(world);
+    await finish(world, kv.put("t/a", "4"));
+    raiseLevel();
+    await finish(world, kv.put("t/a", "5"));
+    const versions = await finish(world, kv.history("t/a"));
+    assert.deepEqual(
+      versions.map(({ value }) => String(value)),
+      ["5", "4", "3", "2", "1"],
+    );
+  });
 
   it("keeps every version when it is converted, and when it is restored", async () => {
     const [source, target] = [await start(1, 1), await start(2, 2)];
     const { cluster, kv, env } = source;
-    const contexts = cluster
-      .stores()
-      .flatMap(({ engine }) => [...engine!.internals()].slice(0, 1).map(({ context }) => context));
-    const levels = contexts.map((context) => mock.getter(context, "featureLevel", () => 14));
+    const raiseLevel = proposeAtLevel14(source);
     await finish(source, kv.put("t/a", "before"));
     await finish(
       source,
@@ -41,7 +68,7 @@ describe("history of level 14 @slow", function () {
     };
     assert.deepEqual(await rowsOf(holder), ["ht/a", "ht/b", "ht/c"]);
 
-    for (const level of levels) level.mock.restore();
+    raiseLevel();
     await wait(source, 3_000);
     assert.equal((await rowsOf(holder)).length, 8);
     assert.deepEqual(await finish(source, listed(kv)), before);

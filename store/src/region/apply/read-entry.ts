@@ -1,5 +1,12 @@
 /** Decodes a committed entry into its commands. */
-import { rulesAt, decodeLoggedCommand, type Command, type Origin, type ProcedureCode } from "@rhea/proto";
+import {
+  VERSION_ROWS_LEVEL,
+  rulesAt,
+  decodeLoggedCommand,
+  type Command,
+  type Origin,
+  type ProcedureCode,
+} from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import type { Epoch } from "../../format/descriptor.js";
 import { decodeEntry } from "../../format/entry.js";
@@ -31,6 +38,8 @@ interface ReadEntry {
 
 export function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntry | undefined): ReadEntry {
   const { context, descriptor } = region;
+  // A new leader can propose at level 14 until its own raise is durable. History of level 15 cannot take such a write.
+  const minLevel = region.historyClock === undefined ? 0 : VERSION_ROWS_LEVEL;
   const toEntryCommand = (
     { featureLevel, procedures, origin }: Pick<EntryCommand, "featureLevel" | "procedures" | "origin">,
     command: Command,
@@ -38,7 +47,7 @@ export function readEntry(region: Region, entry: CommittedEntry, proposed: Propo
     pending?: PendingCommand,
   ): EntryCommand => ({
     user,
-    featureLevel,
+    featureLevel: Math.max(featureLevel, minLevel),
     procedures,
     origin,
     command,

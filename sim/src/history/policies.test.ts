@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import type { RheaError } from "@rhea/common";
-import { APPLIER, POLICY_LIMITS, inventoryKey, policyCallsOf, type KeyPolicyInit } from "@rhea/proto";
+import { APPLIER, IDEMPOTENCY, POLICY_LIMITS, inventoryKey, policyCallsOf, type KeyPolicyInit } from "@rhea/proto";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { splitAt } from "../merges/merge-context.js";
 import { destroy, pass, reports, run, start } from "../standby/scenario-steps.js";
@@ -272,6 +272,19 @@ describe("policies in a simulated cluster @slow", function () {
     assert.deepEqual(await values("t/a/kept/999"), [undefined, "1"]);
     assert.equal((await finish(Array.fromAsync(kv.scanAt(full, { prefix: "t/a/kept/" })))).length, count);
     await assert.rejects(finish(kv.planRollback({ prefix: "t/a/kept/", at: full })), { code: "BATCH_TOO_LARGE" });
+  });
+
+  it("answer the repeat of a large range deletion by its idempotency key, and delete no later key", async () => {
+    const { kv, finish, set } = await startWorld({});
+    const keys = Array.from({ length: POLICY_LIMITS.deletedAtOnce.keys + 1 }, (_, at) => `t/a/${at}`);
+    await finish(kv.putAll(keys.map((key) => ({ key, value: "1" }))));
+    await set({ prefix: "t/a/", history: HISTORY });
+    const key = { id: Buffer.alloc(16, 1), issuedAt: 1, fingerprint: Buffer.alloc(8, 1) };
+    const remove = () => finish(kv.deleteRange({ prefix: "t/a/" }, { [IDEMPOTENCY]: key } as object));
+    await remove();
+    await finish(kv.put("t/a/0", "later"));
+    await remove();
+    assert.equal((await finish(kv.scan({ prefix: "t/a/" }))).length, 1);
   });
 
   it("hold on a promoted standby, whose regions differ from the primary's", async () => {

@@ -7,7 +7,7 @@
  * deletion changes the engine before the applied index moves. After a crash in between, the replica serves no reads
  * until it has applied the entry again.
  */
-import { RheaError, fromLatin1, intersection, toLatin1, type KeyRange } from "@rhea/common";
+import { RheaError, fromLatin1, intersection, isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import { POLICY_LIMITS, VERSION_ROWS_LEVEL, type Extent } from "@rhea/proto";
 import { createYielder } from "../base/time-slices.js";
 import { DATA, namespaceRange } from "../format/keys.js";
@@ -33,9 +33,9 @@ const SLOW_MS = 50;
 
 /** Resolves to the change that publishes the deletion as the next revision. Throws CORRUPTION. */
 export async function deleteRange(region: Region, entryCommand: EntryCommand): Promise<Prepared> {
-  const { command, user, pending } = entryCommand;
+  const { user, pending } = entryCommand;
   const { env, overlay, limits, rangeDeletions, tombstones } = region.context;
-  const userKeys = { start: toLatin1(command.key), end: toLatin1(command.endKey) };
+  const userKeys = remainingKeys(entryCommand);
   const range = namespaceRange(DATA, userKeys.start, userKeys.end);
   const scan = <T>(work: () => Promise<T>): Promise<T> =>
     rangeDeletions.run(user, async () => {
@@ -87,6 +87,13 @@ export async function deleteRange(region: Region, entryCommand: EntryCommand): P
   };
 }
 
+/** The command's range, without the part that its earlier entries have deleted. */
+function remainingKeys({ command, featureLevel }: EntryCommand): KeyRange {
+  const [start, end] = [toLatin1(command.key), toLatin1(command.endKey)];
+  const resumeKey = featureLevel < VERSION_ROWS_LEVEL || command.expect === null ? start : toLatin1(command.expect);
+  return { start: isInRange(resumeKey, start, end) ? resumeKey : start, end };
+}
+
 /** Deletes the first rows of a range, and leaves the others to further entries. Undefined if no value has history. */
 async function deleteWithHistory(
   region: Region,
@@ -107,7 +114,8 @@ async function deleteWithHistory(
   const { rows, next } = await firstRows(region, range, POLICY_LIMITS.deletedAtOnce);
   const end = next?.key ?? range.end;
   const change = await deleteRows(region, entryCommand, { start: range.start, end }, rows);
-  return end === range.end ? change : { change, rest: { key: fromLatin1(end.slice(1)), openStart: false } };
+  // The command keeps its whole range, which its idempotency key then records.
+  return end === range.end ? change : { change, rest: { expect: fromLatin1(end.slice(1)) } };
 }
 
 /** Deletes all rows of the range in one ordinary write. */

@@ -261,7 +261,10 @@ const RULES = {
     ...DELETES,
     keys: "range",
     writes: ({ key, endKey }) => [{ kind: "deleteRange", key, endKey }],
-    check: ({ key, endKey }) => checkRange(key, endKey),
+    check: ({ key, endKey, expect }) => {
+      checkRange(key, endKey);
+      if (expect !== null) checkKey(expect);
+    },
     decide: "unbatched",
   },
   [CommandKind.CMD_RESET_SEQUENCE]: {
@@ -375,6 +378,7 @@ export function checkCommand(command: Command, bytes: number): void {
     (command.clearTtl && (command.ttlMs > 0 || (ttl !== "keeps" && ttl !== "updates"))) ||
     (command.expect !== null &&
       command.kind !== CommandKind.CMD_COMPARE_AND_PUT &&
+      command.kind !== CommandKind.CMD_DELETE_RANGE &&
       command.kind !== CommandKind.CMD_SET_POLICY) ||
     ((command.openStart || command.openEnd) && command.kind !== CommandKind.CMD_DELETE_RANGE) ||
     (command.seqs.length > 0 && command.kind !== CommandKind.CMD_PUT_EACH) ||

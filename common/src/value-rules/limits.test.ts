@@ -66,6 +66,13 @@ describe("the limits of rules @slow", () => {
     assert.match(reason(divisors(7), "12345678901234567890"), /at most 6 different multipleOf/);
   });
 
+  it("take repeated Unicode classes, and examples that look like schemas", () => {
+    const pattern = String.raw`^(\p{L}|\p{N}|[ _-]){1,255}$`;
+    const schema = { type: "string", pattern, examples: [{ id: "a".repeat(300) }] };
+    assert.equal(reason(schema, "Größe 1"), "passes");
+    assert.match(reason(schema, "a/b"), /pattern/);
+  });
+
   it("take a schema at each limit, and refuse one past it", () => {
     const schemas: [(size: number) => object, number, RegExp][] = [
       [(size) => ({ title: "a".repeat(size - 12) }), KIB_256, /262145 bytes/],

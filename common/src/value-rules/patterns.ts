@@ -49,7 +49,7 @@ function statesOf(tokens: readonly string[]): number {
     else if (isCount(token)) states += (last + 1) * Math.max(...token.slice(1, -1).split(",").map(Number));
     else {
       last = token.startsWith("\\Q") ? token.length : 1;
-      states += last + (token.length >> 4) + EXTRA_STATES.unicodeClass * (token.match(/\\p/gi)?.length ?? 0);
+      states += last + (token.length >> 4);
     }
   return outer.reduce((sum, each) => sum + each, states);
 }
@@ -114,8 +114,10 @@ export function compilePattern(source: string, used: { states: number }): Patter
   if (source.length > LIMITS.length) throw new Error(`it has over ${LIMITS.length} characters`);
   const tokens = source.match(TOKEN) ?? [];
   const parts = 1 + tokens.filter((token) => LOOKAHEADS.includes(token)).length;
+  // The copies of a repeated class share its ranges.
+  const states = statesOf(tokens) + EXTRA_STATES.unicodeClass * (source.match(/\\p/gi)?.length ?? 0);
   // Case folding makes a class several times as slow to compile.
-  used.states += parts * EXTRA_STATES.pattern + statesOf(tokens) * (/\(\?[msU]*i/.test(source) ? 4 : 1);
+  used.states += parts * EXTRA_STATES.pattern + states * (/\(\?[msU]*i/.test(source) ? 4 : 1);
   if (used.states > LIMITS.states) throw new Error("the patterns are too many, or repeat too much");
   return compileTokens(tokens);
 }

@@ -34,7 +34,10 @@ export interface SchemaGraph {
   readonly bytes: number;
 }
 
-/** Removes each `$schema`, so that the root's draft holds throughout, and bounds the validator's index. */
+/**
+ * Bounds the validator's index. It removes each `$schema`, so that the root's draft holds throughout, and `examples`,
+ * which the index would take for schemas.
+ */
 function prepareForIndex(root: Json): Pick<SchemaGraph, "hasEmbeddedIds" | "bytes"> & { isDynamic: boolean } {
   const found = { hasEmbeddedIds: false, isDynamic: false, bytes: 0 };
   let parts = 0;
@@ -44,10 +47,11 @@ function prepareForIndex(root: Json): Pick<SchemaGraph, "hasEmbeddedIds" | "byte
       throw new Error("it is nested too deeply, or its names are too long");
     if ((parts += ids) > MAX_PARTS) throw new Error(`it has over ${MAX_PARTS} objects, lists and references`);
     if (!isContainer(json)) return;
-    const { $id, id = $id, $schema, $dynamicRef, $recursiveRef } = json as JsonObject;
+    const { $id, id = $id, $schema, examples, $dynamicRef, $recursiveRef } = json as JsonObject;
     const idLength = typeof id === "string" ? id.length : 0;
     if (idLength > ADDRESS_LIMITS.idLength) throw new Error(`an $id has over ${ADDRESS_LIMITS.idLength} characters`);
     if (typeof $schema === "string") delete (json as JsonObject)["$schema"];
+    if (!isMap && Array.isArray(examples)) delete (json as JsonObject)["examples"];
     found.hasEmbeddedIds ||= idLength > 0 && json !== root;
     found.isDynamic ||= ($dynamicRef ?? $recursiveRef) !== undefined;
     for (const [name, child] of Object.entries(json)) {

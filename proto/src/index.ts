@@ -97,6 +97,7 @@ export { decodeLock, encodeLock, ownerOf, type LockRecord } from "./lock-record.
 export {
   decodeStoredHistory,
   encodeIndex,
+  dropValuesBeyondLimit,
   purgedUntilMs,
   slotsOf,
   withRow,

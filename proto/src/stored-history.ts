@@ -5,6 +5,7 @@
  */
 import { EMPTY_BYTES, asBuffer } from "@rhea/common";
 import { ChangeKind, KeyHistory, KeyVersion } from "../gen/rhea.js";
+import { POLICY_LIMITS } from "./policies.js";
 
 /** `slot u8 | flags u8 | time u48 | value length u24`, little-endian. The low two bits of the flags are the kind. */
 const ENTRY_BYTES = 11;
@@ -62,6 +63,18 @@ export function purgedUntilMs({ versions, maxAgeMs, purgedMs }: KeyHistory): num
   if (maxAgeMs > 0) return purgedMs;
   const isPurged = (version?: KeyVersion): boolean => version?.kind === ChangeKind.CHANGE_PUT && version.value === null;
   return versions.findLast((_, at) => isPurged(versions[at - 1]))?.timeMs ?? 0;
+}
+
+/** Of the first `count` versions, the latest keeps its value, and earlier ones as far as the limit on bytes allows. */
+export function dropValuesBeyondLimit(versions: readonly StoredVersion[], count: number): void {
+  let bytes: number | undefined;
+  for (let at = count - 1; at >= 0; at--) {
+    const version = versions[at];
+    if (!version?.value) continue;
+    const isLatest = bytes === undefined;
+    bytes = (bytes ?? 0) + (version.bytes ?? version.value.length);
+    if (!isLatest && bytes > POLICY_LIMITS.historyBytes) version.value = null;
+  }
 }
 
 /** Each version needs a slot. */

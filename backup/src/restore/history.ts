@@ -7,6 +7,7 @@ import {
   PolicyParts,
   ROW_KINDS,
   decodeStoredHistory,
+  dropValuesBeyondLimit,
   policyCallsOf,
   purgedUntilMs,
 } from "@rhea/proto";
@@ -87,7 +88,10 @@ async function* completeHistories(point: MaterializedPoint): Batches<Materialize
     if (first !== undefined && last !== undefined)
       for await (const rows of point.storedValues({ start: first.key, end: `${last.key}\0` }))
         for (const row of rows) if (stored.has(row.key)) stored.set(row.key, row);
-    for (const { key, history } of pending) addPendingChanges(history, stored.get(key), writes.get(key));
+    for (const { key, history } of pending) {
+      addPendingChanges(history, stored.get(key), writes.get(key));
+      dropValuesBeyondLimit(history.versions, history.versions.length);
+    }
     yield batch;
   }
 }

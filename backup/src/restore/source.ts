@@ -118,7 +118,9 @@ export async function openSource(
       throw thrown;
     }
     isNewestDamaged = true;
-    warnings.push(`rights revoked after this point may come back, because the newest point is unreadable: ${message}`);
+    warnings.push(
+      `rights revoked and values purged after this point may come back, because the newest point is unreadable: ${message}`,
+    );
   }
   const close = async (): Promise<void> => {
     await chosen.close();

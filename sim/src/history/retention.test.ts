@@ -108,6 +108,20 @@ describe("the versions of keys @slow", function () {
     );
   });
 
+  it("fit into a restore, also with a large value that had expired but was not swept yet", async () => {
+    const [source, target] = [await start(1, 1), await start(2, 2)];
+    const finish = <T>(call: Promise<T>) => finishCall(source.cluster, LIMIT_MS, call);
+    await finish(policyCallsOf(source.kv).set({ prefix: "t/", name: "t", history: HISTORY }));
+    for (const ttlMs of [Infinity, 1])
+      await finish(source.kv.put("t/a", Buffer.alloc(5 << 20, String(ttlMs)), { ttlMs }));
+    await restoreInto(target, await backUp(source));
+    const versions = await finishCall(target.cluster, LIMIT_MS, target.kv.history("t/a"));
+    assert.deepEqual(
+      versions.map(({ value }) => value?.length),
+      [undefined, 5 << 20, undefined],
+    );
+  });
+
   for (const days of [40, 1, -1, -400])
     it(`survive a clock that is off by ${days} days, and have true times afterwards`, async () => {
       const { cluster, env, kv, finish, wait, mark, values } = await startWorld({ history: HISTORY });

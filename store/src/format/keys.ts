@@ -1,7 +1,6 @@
 /**
  * The key layout in the storage engine (docs/internals/formats.md): one namespace byte, then the user key, which
- * `userKeyOf` finds. Keys carry
- * no region id, so a split moves no data. Store-local keys use big-endian ids.
+ * `userKeyOf` finds. Keys carry no region id, so a split moves no data. Store-local keys use big-endian ids.
  */
 import { prefixRange, type KeyRange } from "@rhea/common";
 import { ROW_KINDS, engineRange } from "@rhea/proto";

@@ -3,7 +3,14 @@
  * feature level.
  */
 import { EMPTY_BYTES, crc32 } from "@rhea/common";
-import { ChangeKind, POLICY_LIMITS, type HistoryLimits, type KeyVersion, type Origin } from "@rhea/proto";
+import {
+  ChangeKind,
+  POLICY_LIMITS,
+  dropValuesBeyondLimit,
+  type HistoryLimits,
+  type KeyVersion,
+  type Origin,
+} from "@rhea/proto";
 import type { StoredHistory, StoredVersion } from "@rhea/proto";
 import type { Part } from "../policies/policy-index.js";
 import { CLOCK_SKEW_MS } from "./clock.js";
@@ -152,14 +159,7 @@ export function trim(history: StoredHistory, { versions: count, maxAgeMs }: Hist
   const { versions } = history;
   const atCutoff = versions.findLastIndex(({ timeMs }) => timeMs <= nowMs - maxAgeMs);
   if (versions.splice(0, Math.max(versions.length - count, atCutoff)).length > 0) history.wasAbsent = false;
-  let bytes: number | undefined;
-  for (let at = versions.length - 2; at >= 0; at--) {
-    const version = versions[at];
-    if (!version?.value) continue;
-    const isLatest = bytes === undefined;
-    bytes = (bytes ?? 0) + (version.bytes ?? version.value.length);
-    if (!isLatest && bytes > POLICY_LIMITS.historyBytes) version.value = null;
-  }
+  dropValuesBeyondLimit(versions, versions.length - 1);
 }
 
 /** Takes the times from versions that a wrong clock has dated in the future. They were written by `nowMs`. */

@@ -21,7 +21,7 @@ export async function leaveGroup(site: LocalSite, follower: Follower, options: R
     if (applying !== undefined) await follower.catchUp({ manifest: applying.manifest });
     await beginFailover(site, options.repository, Math.floor(options.env.clock.wallMs()), options);
   }
-  if (site.record.role === "Promoting") await finishPromotion(site, options.env.clock.wallMs());
+  if (site.record.role === "Promoting") await finishPromotion(site, options.env);
   // Closing the gate removes the mark of a drill.
   await site.setMode(FenceMode.FENCE_CLOSED);
   await site.update({ role: "Primary" });

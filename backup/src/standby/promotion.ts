@@ -29,6 +29,8 @@ import { withdrawAccess } from "./withdrawn-access.js";
 /** Merges add to a revision until the fences close, and a region gets the margins only if its revision is raised. */
 const REVISION_HEADROOM = 1_000_000;
 
+type PromotionEnvironment = Parameters<typeof withdrawAccess>[2];
+
 /** What a forced failover adds to the counters, instead of a restore's defaults. */
 export interface FailoverMargins {
   readonly revisionMargin?: number | undefined;
@@ -126,13 +128,14 @@ async function fitPolicies(site: LocalSite, untilMs: number, isComplete = false)
   await policyCallsOf(client).restore(parts, gap, call);
 }
 
-export async function finishPromotion(site: LocalSite, nowMs: number): Promise<void> {
+export async function finishPromotion(site: LocalSite, env: PromotionEnvironment): Promise<void> {
+  const nowMs = env.clock.wallMs();
   const { client, call, record } = site;
   const { sequenceFloor, timestampMs, epoch, manifest, withdrawn } = wholePosition(site);
   const { handover, sinceMs, margins = { revision: 0, sequence: 0 } } = currentEpoch(record);
   await site.setMode(FenceMode.FENCE_CLOSED);
   await fitPolicies(site, sinceMs, handover !== undefined);
-  await withdrawAccess(site, withdrawn, nowMs);
+  await withdrawAccess(site, withdrawn, env);
   await client.raiseCounters({
     ...call,
     repeatsBefore: repeatsBefore(entryNamed(manifest.name).timeMs, nowMs),
@@ -157,13 +160,13 @@ export async function beginDrill(site: LocalSite): Promise<void> {
 }
 
 /** Keyspaces are compacted as in a failover. Native counters get no margin, because that would outlast the drill. */
-export async function openForDrill(site: LocalSite, nowMs: number): Promise<void> {
+export async function openForDrill(site: LocalSite, env: PromotionEnvironment): Promise<void> {
   const { client, call, record } = site;
   if (record.promotedRevision !== undefined) {
     const { sequenceFloor, timestampMs, withdrawn } = wholePosition(site);
     await site.setMode(FenceMode.FENCE_CLOSED);
-    await fitPolicies(site, nowMs);
-    await withdrawAccess(site, withdrawn, nowMs);
+    await fitPolicies(site, env.clock.wallMs());
+    await withdrawAccess(site, withdrawn, env);
     const keyspaceMargin = defaultMargins(0).revision;
     await client.raiseCounters({ ...call, revision: record.promotedRevision, sequenceFloor, keyspaceMargin });
     await client.admin.raiseTimestamps(timestampMs + TIMESTAMP_MARGIN_MS, call);

@@ -166,7 +166,7 @@ export class Roles {
 
   async #asDrill(): Promise<void> {
     this.#archiver.stop();
-    await openForDrill(this.#site, this.#options.env.clock.wallMs());
+    await openForDrill(this.#site, this.#options.env);
     await this.#site.setGate(FenceMode.FENCE_OPEN);
   }
 
@@ -263,7 +263,7 @@ export class Roles {
     this.#archiver.stop();
     // The former primary may have given up on this cluster while it was down.
     const { epochs } = bestInformed(site.record, await this.#announce(sites));
-    if (epochs === site.record.epochs) await finishPromotion(site, this.#options.env.clock.wallMs());
+    if (epochs === site.record.epochs) await finishPromotion(site, this.#options.env);
     else await site.update({ epochs, role: "Fenced", ...NOT_LEADING });
   }
 

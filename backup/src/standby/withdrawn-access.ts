@@ -3,7 +3,7 @@
  * promotion never grants anything.
  */
 import { withAllKeys } from "@rhea/client";
-import { RheaError } from "@rhea/common";
+import { RheaError, type Clock, type Logger } from "@rhea/common";
 import { ClusterConfig, RevocationList, commonGrants, toBytes, type ClusterConfigInit } from "@rhea/proto";
 import type { WithdrawnAccess } from "../repository/sites.js";
 import type { LocalSite } from "./local-site.js";
@@ -39,15 +39,18 @@ export function withdrawnAccess(
 export async function withdrawAccess(
   { client: { admin }, call }: LocalSite,
   withdrawn: WithdrawnAccess | undefined,
-  nowMs: number,
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<void> {
   if (withdrawn === undefined) return;
   for (const revocation of withdrawn.revocations) {
     // The primary's clock may be ahead, and PD takes no time in the future.
-    const list = [{ ...revocation, beforeMs: Math.min(revocation.beforeMs, Math.ceil(nowMs)) }];
+    const list = [{ ...revocation, beforeMs: Math.min(revocation.beforeMs, Math.ceil(clock.wallMs())) }];
     await admin.setClusterConfig({ revocations: { list } }, call).catch((thrown: unknown) => {
       // PD refuses to revoke the agent's own certificate, or a name too many. Neither may block a failover.
-      if (!["OPERATION_REFUSED", "INVALID_ARGUMENT"].includes(RheaError.from(thrown).code)) throw thrown;
+      const { code, message } = RheaError.from(thrown);
+      if (code !== "OPERATION_REFUSED" && code !== "INVALID_ARGUMENT") throw thrown;
+      const fields = { role: revocation.role, holder: revocation.name, error: message };
+      logger.log("warn", "a certificate that the primary had revoked still works here: revoke it yourself", fields);
     });
   }
   if (withdrawn.users.length === 0) return;

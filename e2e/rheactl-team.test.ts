@@ -94,6 +94,7 @@ describe("rheactl with the rights of a RheaUser", function () {
       [many, "", /BATCH_TOO_LARGE/],
     ];
     for (const [values, more, message] of refused) assert.match((await ctl(team, line(values, more))).err, message);
+    assert.match((await ctl(team, "import --atomic")).err, /give it a file, or add --yes/);
     const difference = [`- a: 1`, `+ a: 2`, `+ b: 3`, `- ttl: 1`, `+ ttl: 1 (no longer expires)`]
       .map((each) => `${each.replace(" ", ` ${prefix}`)}\n`)
       .join("");

@@ -134,12 +134,16 @@ async function importAtomically(
   options: ImportOptions,
 ): Promise<void> {
   const input = await openInput(context.cli, file);
+  if (input.path === undefined && options.yes !== true && options.dryRun !== true)
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      "import: --atomic cannot tell whether a pipe has ended early: give it a file, or add --yes",
+    );
   const report = new ImportReport(context);
   const atomic = new AtomicImport({
     isIfAbsent: options.ifAbsent === true,
     isDryRun: options.dryRun === true,
-    // Standard input cannot carry both the records and the answer.
-    isAsking: options.yes !== true && context.cli.isTerminal && input.path !== undefined,
+    isAsking: options.yes !== true && context.cli.isTerminal,
   });
   const reading = { isBase64: options.base64 === true, onCounters: () => Promise.resolve(0) };
   try {

@@ -1075,6 +1075,86 @@ spec:
                     maxItems: 16
                     type: array
                     x-kubernetes-list-type: atomic
+                  issuers:
+                    description: OpenID Connect issuers whose tokens log in as the
+                      RheaUsers that list a matching subject. The gateway fetches
+                      their keys.
+                    items:
+                      description: TokenIssuer says whose tokens to trust, and how
+                        to read them.
+                      properties:
+                        audience:
+                          description: Value that the claim aud must have.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        certificateAuthority:
+                          description: CA certificates of the issuer's server, in
+                            PEM. If unset, the public ones.
+                          maxLength: 16384
+                          minLength: 1
+                          type: string
+                        clientId:
+                          description: Client that rheactl login uses. If unset, the
+                            audience.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        groupsClaim:
+                          description: Claim that lists the groups. If unset, no group
+                            matches.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        groupsMaxAgeSeconds:
+                          description: Age of a token, in seconds, from which its
+                            groups no longer count. If unset, 900.
+                          format: int32
+                          maximum: 86400
+                          minimum: 60
+                          type: integer
+                        name:
+                          description: Name by which subjects and history refer to
+                            it. It cannot be kubernetes.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        scopes:
+                          description: Scopes that rheactl login asks for.
+                          items:
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        url:
+                          description: The https URL in the claim iss of its tokens,
+                            below which it serves its discovery document.
+                          maxLength: 512
+                          pattern: ^https://[A-Za-z0-9.-]+(:[1-9][0-9]{0,3}|:[1-5][0-9]{4})?(/[^?#
+                            ]*)?$
+                          type: string
+                        usernameClaim:
+                          description: Claim that names the person or job. An email
+                            must be verified. If unset, sub.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - url
+                      - audience
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                    x-kubernetes-validations:
+                    - message: the issuer name kubernetes is reserved for the cluster's
+                        own users
+                      rule: self.all(issuer, issuer.name != 'kubernetes')
                   podTemplate:
                     description: PodTemplate is merged over the gateway's pods, whose
                       container is named gateway.
@@ -1120,6 +1200,18 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
+                  proxyGroups:
+                    description: With teams, the Kubernetes groups that may reach
+                      the gateway through the API server's proxy, as kubectl rhea
+                      --user does. That gives no keys. An empty list closes this route.
+                      If unset, system:authenticated.
+                    items:
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
                   replicas:
                     description: Number of gateway pods. Defaults to 2.
                     format: int32
@@ -1374,6 +1466,18 @@ spec:
               networkPolicy:
                 description: NetworkPolicySpec controls network access to the pods.
                 properties:
+                  apiServerCIDRs:
+                    description: With clientNamespaceSelector, the addresses from
+                      which the API server's proxy reaches the gateway's pods, for
+                      kubectl rhea --user. Agents in kube-system, such as Konnectivity's,
+                      need none.
+                    items:
+                      maxLength: 43
+                      pattern: ^[0-9a-fA-F:.]+/[0-9]{1,3}$
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
                   backupEgress:
                     description: What backup and restore pods may reach besides the
                       cluster and DNS. If unset, any address if they use S3 or a podTemplate,
@@ -5039,9 +5143,10 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: RheaUser gives an application access to the native keys under
-          its namespace's prefix, NAMESPACE/. The Secret NAME-rhea gets its certificate
-          and the cluster's addresses. Deleting it ends the access and keeps the keys.
+        description: RheaUser gives an application, people and jobs access to the
+          native keys under its namespace's prefix, NAMESPACE/. The Secret NAME-rhea
+          gets its certificate and the cluster's addresses. Deleting it ends the access
+          and keeps the keys.
         properties:
           apiVersion:
             description: API version of this schema.
@@ -5131,6 +5236,53 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              subjects:
+                description: People and jobs who may act as this user under their
+                  own name. Removing one ends its access within seconds. It needs
+                  the cluster's spec.gateway.
+                items:
+                  description: UserSubject is a user or group of Kubernetes, with
+                    kind and name, or the tokens of an issuer that match each of user,
+                    group and claims that is set.
+                  properties:
+                    claims:
+                      additionalProperties:
+                        maxLength: 256
+                        nullable: true
+                        type: string
+                      description: Claims that the token must have, with exactly these
+                        values, such as repository and ref.
+                      maxProperties: 8
+                      nullable: true
+                      type: object
+                    group:
+                      description: One of the values of the issuer's groupsClaim.
+                      maxLength: 256
+                      nullable: true
+                      type: string
+                    issuer:
+                      description: Name of one of the cluster's gateway.issuers.
+                      maxLength: 63
+                      type: string
+                    kind:
+                      description: Either User or Group, as Kubernetes knows them.
+                      enum:
+                      - User
+                      - Group
+                      type: string
+                    name:
+                      description: Name of that user or group.
+                      maxLength: 256
+                      type: string
+                    user:
+                      description: Value of the issuer's usernameClaim.
+                      maxLength: 256
+                      nullable: true
+                      type: string
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
             required:
             - clusterName
             type: object
@@ -5191,10 +5343,6 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
-              image:
-                description: The image that the cluster runs, which kubectl rhea --user
-                  also starts its relay pod from.
-                type: string
               keys:
                 description: Number of keys that the user can write, as of measuredAt.
                 format: int64
@@ -5260,6 +5408,16 @@ rules:
     resources: [clusterroles]
     resourceNames: [rhea-system-rhea-operator-token-review]
     verbs: [bind]
+  - apiGroups: [certificates.k8s.io]
+    resources: [certificatesigningrequests]
+    verbs: [list, watch]
+  - apiGroups: [certificates.k8s.io]
+    resources: [certificatesigningrequests/approval, certificatesigningrequests/status]
+    verbs: [patch]
+  - apiGroups: [certificates.k8s.io]
+    resources: [signers]
+    resourceNames: [rheakv.io/person]
+    verbs: [approve, sign]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters, rheakeyspaces, rheadata]
     verbs: [get, list, watch, patch]
@@ -5281,6 +5439,12 @@ rules:
   - apiGroups: [""]
     resources: [serviceaccounts]
     verbs: [get, create, patch, delete]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [roles, rolebindings]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [""]
+    resources: [services/proxy]
+    verbs: [get]
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [get, create, patch, delete]
@@ -5320,6 +5484,23 @@ rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]
+---
+# Source: rhea/templates/rbac.yaml
+# For kubectl rhea --user. A request gives nothing unless a RheaUser lists its sender.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: rhea-system-rhea-operator-login
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
+    app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.7.0
+rules:
+  - apiGroups: [certificates.k8s.io]
+    resources: [certificatesigningrequests]
+    verbs: [create, get]
 ---
 # Source: rhea/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -5407,6 +5588,26 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: rhea-system-rhea-operator-token-review
+---
+# Source: rhea/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: rhea-system-rhea-operator-login
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
+    app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.7.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: rhea-system-rhea-operator-login
+subjects:
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: "system:authenticated"
 ---
 # Source: rhea/templates/rbac.yaml
 # Leader election and its Lease events.
@@ -5587,4 +5788,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 3370de520a67c1f5016719249d13e5d95d5f72e2a5c0b3601b43f21ba3f9cabd
+# checksum: c093356e88563269c3b6df6bbc8082ea19f62b6cdc7fb634c1a1f776631c3cd6

@@ -1118,6 +1118,79 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
+                    issuers:
+                      description: OpenID Connect issuers whose tokens log in as the RheaUsers that list a matching subject. The gateway fetches their keys.
+                      type: array
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys: [name]
+                      maxItems: 16
+                      x-kubernetes-validations:
+                        - rule: "self.all(issuer, issuer.name != 'kubernetes')"
+                          message: "the issuer name kubernetes is reserved for the cluster's own users"
+                      items:
+                        description: TokenIssuer says whose tokens to trust, and how to read them.
+                        type: object
+                        required: [name, url, audience]
+                        properties:
+                          name:
+                            description: Name by which subjects and history refer to it. It cannot be kubernetes.
+                            type: string
+                            maxLength: 63
+                            pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                          url:
+                            description: The https URL in the claim iss of its tokens, below which it serves its discovery document.
+                            type: string
+                            maxLength: 512
+                            pattern: "^https://[A-Za-z0-9.-]+(:[1-9][0-9]{0,3}|:[1-5][0-9]{4})?(/[^?# ]*)?$"
+                          audience:
+                            description: Value that the claim aud must have.
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          usernameClaim:
+                            description: Claim that names the person or job. An email must be verified. If unset, sub.
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          groupsClaim:
+                            description: Claim that lists the groups. If unset, no group matches.
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          groupsMaxAgeSeconds:
+                            description: Age of a token, in seconds, from which its groups no longer count. If unset, 900.
+                            type: integer
+                            format: int32
+                            minimum: 60
+                            maximum: 86400
+                          clientId:
+                            description: Client that rheactl login uses. If unset, the audience.
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          scopes:
+                            description: Scopes that rheactl login asks for.
+                            type: array
+                            x-kubernetes-list-type: atomic
+                            maxItems: 16
+                            items:
+                              type: string
+                              minLength: 1
+                              maxLength: 256
+                          certificateAuthority:
+                            description: CA certificates of the issuer's server, in PEM. If unset, the public ones.
+                            type: string
+                            minLength: 1
+                            maxLength: 16384
+                    proxyGroups:
+                      description: With teams, the Kubernetes groups that may reach the gateway through the API server's proxy, as kubectl rhea --user does. That gives no keys. An empty list closes this route. If unset, system:authenticated.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 32
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 256
                 etcd:
                   description: EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces.
                   type: object
@@ -1288,6 +1361,15 @@ spec:
                       description: NamespaceSelector selects the namespaces that may read metrics and status pages. If unset, every address may.
                       type: object
                       properties: *namespace-selector
+                    apiServerCIDRs:
+                      description: With clientNamespaceSelector, the addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 32
+                      items:
+                        type: string
+                        maxLength: 43
+                        pattern: "^[0-9a-fA-F:.]+/[0-9]{1,3}$"
                     backupEgress:
                       description: What backup and restore pods may reach besides the cluster and DNS. If unset, any address if they use S3 or a podTemplate, and otherwise none.
                       type: array

@@ -95,6 +95,14 @@ describe("rhea --ephemeral", function () {
     assert.equal(await call("reader", "GET", "billing/settings/currency"), 200);
     assert.equal(await call("reader", "PUT", "billing/a"), 403);
     assert.equal(await call("app", "GET", "shipping/rate"), 403);
+    const withToken = async (name: string) => {
+      const login = `cd "${join(credentialsDir, "..", `${name}.billing.token`)}"`;
+      const flags = "--gateway-url $(cat endpoints) --ca-file ca.crt --token-file token";
+      const run = shell(`${login} && rheactl ${flags} put billing/a 1`);
+      return [await run.code, run.output()] as const;
+    };
+    assert.deepEqual(await withToken("app"), [0, ""]);
+    assert.match((await withToken("reader"))[1], /PERMISSION_DENIED/);
     const kv = await connect({ credentialsDir });
     try {
       await assert.rejects(kv.admin.operations(), { code: "PERMISSION_DENIED" });

@@ -112,6 +112,8 @@ rbac:
   create: true
   # Give the built-in admin, edit and view roles access to RheaClusters.
   aggregateToDefaultRoles: true
+  # The groups that may create CertificateSigningRequests, by which people log in as a RheaUser that lists them.
+  loginGroups: ["system:authenticated"]
 
 crds:
   # Install and upgrade the CRDs with the chart.

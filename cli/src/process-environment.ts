@@ -1,7 +1,7 @@
-import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { guardSignals } from "@rhea/common/env-node";
+import { cacheDirectory } from "./cache-directory.js";
 import type { CliEnvironment, Target } from "./environment.js";
 import { standardOutput } from "./standard-output.js";
 import { onInterrupt, openScreen } from "./terminal.js";
@@ -10,11 +10,7 @@ import { onInterrupt, openScreen } from "./terminal.js";
  * Where store addresses are cached for PD outages; empty disables the cache. With a tunnel, they come from Kubernetes.
  */
 function cacheDirOf({ dial }: Target): string {
-  const { RHEA_CACHE_DIR, XDG_CACHE_HOME = "", HOME = "" } = process.env;
-  if (dial !== undefined) return "";
-  if (RHEA_CACHE_DIR !== undefined) return RHEA_CACHE_DIR;
-  if (XDG_CACHE_HOME !== "") return join(XDG_CACHE_HOME, "rhea");
-  return HOME === "" ? "" : join(HOME, ".cache", "rhea");
+  return dial === undefined ? cacheDirectory(process.env) : "";
 }
 
 /** A target is complete, so the client must add nothing from RHEA_CREDENTIALS_DIR. */

@@ -31,6 +31,23 @@ export function serviceName(cluster: Named, component: "store" | "pd"): string {
   return component === "pd" ? `${cluster.pdCluster ?? cluster.name}-pd` : `${cluster.name}-stores`;
 }
 
+/** Returns the name of the gateway's Deployment, Service, ServiceAccount, budget and Secret of users. */
+export function gatewayName(cluster: Named): string {
+  return `${cluster.name}-gateway`;
+}
+
+export function gatewayHost(cluster: Named & { readonly namespace: string }): string {
+  return `${gatewayName(cluster)}.${cluster.namespace}.svc`;
+}
+
+/** Returns the gateway's Service as the API server's proxy and RBAC name it. */
+export function gatewayProxyName(cluster: Named): string {
+  return `https:${gatewayName(cluster)}:443`;
+}
+
+/** The signer of people's CertificateSigningRequests, and the annotation with the RheaUser's `NAMESPACE/NAME`. */
+export const PERSON_SIGNER = { name: "rheakv.io/person", userAnnotation: "rheakv.io/user" } as const;
+
 /**
  * Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. The reconciler
  * parses the volume and the member back out of this name (claim-size.ts, records.ts).

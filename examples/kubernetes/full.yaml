@@ -175,6 +175,20 @@ spec:
     - { namespace: platform, prefix: "", allKeys: true }
   gateway:
     replicas: 2
+    issuers:
+      - name: company
+        url: https://login.example.com
+        audience: rhea
+        usernameClaim: email
+        groupsClaim: groups
+        groupsMaxAgeSeconds: 900
+        clientId: rhea
+        scopes: [openid, email, groups, offline_access]
+        certificateAuthority: |
+          -----BEGIN CERTIFICATE-----
+          ...
+          -----END CERTIFICATE-----
+    proxyGroups: [developers]
     resources:
       requests: { cpu: 100m, memory: 128Mi, ephemeral-storage: 64Mi }
       limits: { cpu: 1, memory: 512Mi, ephemeral-storage: 64Mi }
@@ -228,6 +242,7 @@ spec:
     metricsNamespaceSelector:
       matchLabels:
         kubernetes.io/metadata.name: monitoring
+    apiServerCIDRs: [192.0.2.0/28]
     backupEgress:
       - to:
           - ipBlock: { cidr: 192.0.2.0/24, except: [192.0.2.128/25] }

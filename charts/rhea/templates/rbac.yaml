@@ -50,6 +50,35 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: {{ include "rhea.clusterWideName" . }}-token-review
+{{- if .Values.rbac.loginGroups }}
+---
+# For kubectl rhea --user. A request gives nothing unless a RheaUser lists its sender.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "rhea.clusterWideName" . }}-login
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
+rules:
+  - apiGroups: [certificates.k8s.io]
+    resources: [certificatesigningrequests]
+    verbs: [create, get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "rhea.clusterWideName" . }}-login
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ include "rhea.clusterWideName" . }}-login
+subjects:
+  {{- range .Values.rbac.loginGroups }}
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: {{ quote . }}
+  {{- end }}
+{{- end }}
 {{- if .Values.watchNamespaces }}
 ---
 # Deleting a namespace deletes the Role in it, before the operator has removed its finalizers there. So the operator

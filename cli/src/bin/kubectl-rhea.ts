@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { createKubeClient, createPortForward, loadKubeConfig } from "@rhea/operator/kube";
-import { runPlugin, type KubeAccess, type KubeChoice } from "../kubernetes/index.js";
+import { openServiceSocket, runPlugin, type KubeAccess, type KubeChoice } from "../kubernetes/index.js";
 import { processEnvironment } from "../process-environment.js";
 
 async function openKube({ namespace, ...choice }: KubeChoice): Promise<KubeAccess> {
@@ -25,6 +25,7 @@ async function openKube({ namespace, ...choice }: KubeChoice): Promise<KubeAcces
     ],
     client,
     forward: (pod, port, socket) => forward(chosen, pod, port, socket),
+    proxy: (service, path) => openServiceSocket(endpoint, service, path),
     close: () => client.close(),
   };
 }

@@ -3,7 +3,7 @@ import type { Duplex } from "node:stream";
 import { RheaError } from "@rhea/common";
 import { CLUSTER_LABEL } from "@rhea/common/kubernetes";
 import type { RheaCluster, RheaClusterStatus, RheaStore } from "@rhea/operator";
-import { RESOURCES, type KubeClient, type Pod } from "@rhea/operator/kube";
+import { RESOURCES, type KubeClient, type ObjectKey, type Pod } from "@rhea/operator/kube";
 
 /** The plugin's access to Kubernetes. */
 export interface KubeAccess {
@@ -14,6 +14,8 @@ export interface KubeAccess {
   readonly client: Pick<KubeClient, "find" | "list" | "create" | "mergePatch" | "delete" | "podLog">;
   /** Carries a byte stream to a port of a pod. */
   forward(pod: string, port: number, socket: Duplex): Promise<{ close(): Promise<void> }>;
+  /** Opens a WebSocket to a Service through the API server's proxy. */
+  proxy(service: ObjectKey, path: string): Promise<Duplex>;
   close(): void;
 }
 

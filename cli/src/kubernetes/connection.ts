@@ -2,19 +2,14 @@
  * Runs `rheactl`'s commands against a cluster in Kubernetes, through a tunnel and with the certificate of its
  * administrator or of a RheaUser.
  */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
-import { PORTS } from "@rhea/common/kubernetes";
 import type { CliEnvironment, Target } from "../environment.js";
-import { warn } from "../diagnostics.js";
 import { runCli } from "../program.js";
+import { administratorRoute } from "./admin-route.js";
 import type { PluginContext } from "./context.js";
 import { dashboardOptions } from "./dashboard.js";
-import { findRoute, type Certificate } from "./route.js";
-import { createPrivateTempDir } from "./temp-dir.js";
-import { openTunnel } from "./tunnel.js";
+import { userRoute } from "./user-route.js";
 
 /** A cluster that commands can be run against. */
 export interface ClusterConnection {
@@ -35,34 +30,16 @@ export async function connectCluster(
   name: string,
   { expectsStoresDown = false } = {},
 ): Promise<ClusterConnection> {
-  const { kube, cli } = context;
-  const route = await findRoute(context, name);
-  const { pd, stores, clusterId, certificate, noPd } = route;
-  const tls = certificate && writeCertificate(certificate);
-  const tunnel = openTunnel(
-    (address, socket) => route.forward(address, socket),
-    (address, error) => {
-      const isExpected = expectsStoresDown && address.endsWith(`:${PORTS.store}`);
-      if (!isExpected) warn(context, `tunnel to ${address}: ${RheaError.from(error).message}`);
-    },
-  );
-  const target: Target = {
-    name,
-    pd,
-    stores,
-    clusterId,
-    tls: tls?.files,
-    dial: (address) => tunnel.dial(address),
-    timeoutMs: context.timeoutMs,
-  };
+  const { kube, cli, user } = context;
+  const route = await (user === undefined
+    ? administratorRoute(context, name, expectsStoresDown)
+    : userRoute(context, name, user));
+  const { noPd } = route;
+  const target: Target = { name, ...route.target, timeoutMs: context.timeoutMs };
   // A client's timeout is fixed, so a command with its own --timeout needs its own connections.
   const byTimeout = new Map<number, ReturnType<typeof sharedConnections>>();
   const sharedFor = (wanted: Target) => {
     return byTimeout.getOrInsertComputed(wanted.timeoutMs, () => sharedConnections(cli, wanted));
-  };
-  const whenReady = async <T>(connect: () => Promise<T>): Promise<T> => {
-    await route.ready?.();
-    return connect();
   };
   const tunnelled: CliEnvironment = {
     ...cli,
@@ -70,12 +47,10 @@ export async function connectCluster(
     defaults: { timeout: `${context.timeoutMs}ms`, output: context.output },
     dial: target.dial,
     dashboard: dashboardOptions(kube, name, context.user),
-    connect: (wanted) => whenReady(() => sharedFor(wanted).client()),
-    connectAnother: (wanted) => whenReady(() => cli.connect(wanted)),
+    connect: (wanted) => sharedFor(wanted).client(),
+    connectAnother: (wanted) => cli.connect(wanted),
     connectAdmin: (wanted) =>
-      noPd === undefined
-        ? whenReady(() => sharedFor(wanted).admin())
-        : Promise.reject(new RheaError("UNAVAILABLE", noPd)),
+      noPd === undefined ? sharedFor(wanted).admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd)),
   };
   return {
     run: (args) => runCli(args, tunnelled),
@@ -83,9 +58,7 @@ export async function connectCluster(
     admin: () => tunnelled.connectAdmin(target),
     async close() {
       for (const shared of byTimeout.values()) await shared.close();
-      tunnel.close();
-      tls?.remove();
-      await route.close?.();
+      route.close();
     },
   };
 }
@@ -117,18 +90,4 @@ function sharedConnections(cli: CliEnvironment, target: Target) {
 function bound(of: object, key: string | symbol): unknown {
   const value: unknown = Reflect.get(of, key, of);
   return typeof value === "function" ? (value.bind(of) as unknown) : value;
-}
-
-/** Writes the certificate to files that only this user reads. */
-function writeCertificate({ ca, cert, key }: Certificate) {
-  const { directory, remove } = createPrivateTempDir("rhea-tls-");
-  const write = (file: string, data: string) => {
-    const path = join(directory, file);
-    writeFileSync(path, Buffer.from(data, "base64"), { mode: 0o600 });
-    return path;
-  };
-  return {
-    files: { caFile: write("ca.crt", ca), certFile: write("tls.crt", cert), keyFile: write("tls.key", key) },
-    remove,
-  };
 }

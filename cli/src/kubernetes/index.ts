@@ -6,3 +6,4 @@
 export type { KubeAccess } from "./cluster-objects.js";
 export type { KubeChoice } from "./context.js";
 export { runPlugin } from "./plugin.js";
+export { openServiceSocket } from "./service-proxy.js";

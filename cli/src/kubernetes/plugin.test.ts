@@ -149,7 +149,7 @@ describe("kubectl rhea", () => {
     const stdout = new PassThrough();
     const stderr = new PassThrough();
     const note = (target: Target) => {
-      const { caFile, certFile, keyFile } = target.tls ?? { caFile: "", certFile: "", keyFile: "" };
+      const { caFile = "", certFile = "", keyFile = "" } = target.tls ?? target.gateway ?? {};
       const files = [caFile, certFile, keyFile].map((file) => readFileSync(file, "utf8"));
       targets.push({ ...target, files, dialled: target.dial?.("demo-store-0.demo-stores.ns.svc:7410") });
     };
@@ -188,7 +188,10 @@ describe("kubectl rhea", () => {
           find: async (resource, { name }) =>
             (objects[resource.plural] ?? []).find(({ metadata }) => metadata?.name === name) as never,
           list: async (resource) => ({ items: (objects[resource.plural] ?? []) as never[], resourceVersion: "1" }),
-          create: () => Promise.reject(new Error("no pod may be created")),
+          create: async ({ plural }) => {
+            assert.equal(plural, "selfsubjectreviews");
+            return { status: { userInfo: { username: "alice", groups: [] } } } as never;
+          },
           mergePatch: async (_resource, { name }, patch) => {
             patches.push({ name, patch });
             return {} as never;
@@ -204,6 +207,7 @@ describe("kubectl rhea", () => {
           },
         },
         forward: () => Promise.reject(new Error("not here")),
+        proxy: () => Promise.reject(new Error("not here")),
         close: () => undefined,
       }),
       wallMs: () => NOW,
@@ -222,7 +226,9 @@ describe("kubectl rhea", () => {
 
   describe("with --user", () => {
     const declare = (status: object) =>
-      (objects["rheausers"] = [{ metadata: { name: "app" }, spec: { clusterName: "demo" }, status } as KubeObject]);
+      (objects["rheausers"] = [
+        { metadata: { name: "app", namespace: "ns" }, spec: { clusterName: "demo" }, status } as KubeObject,
+      ]);
     const refused = { conditions: [{ type: "Ready", reason: "NamespaceNotAllowed", message: "label it" }] };
     for (const [args, error] of [
       ["get demo a --user=", /--user is empty/],
@@ -239,12 +245,16 @@ describe("kubectl rhea", () => {
         assert.deepEqual([code === 0, targets, patches], [false, [], []]);
       });
 
-    it("starts the relay only for a command that connects", async () => {
-      declare({ secretName: "demo-client", image: "rhea:1" });
-      const [{ data }] = objects["secrets"] as unknown as [{ data: Record<string, string> }];
-      data["cluster.json"] = Buffer.from('{"pd":["demo-pd.rhea.svc:7400"],"stores":[]}').toString("base64");
-      assert.equal((await plugin(["get", "demo", "--help", "--user", "app"])).code, 0);
-      assert.match((await plugin(["get", "demo", "a", "--user", "app"])).err, /no pod may be created/);
+    it("uses the RheaUser's Secret at the gateway for somebody whom it does not list", async () => {
+      declare({ secretName: "demo-client" });
+      assert.equal((await plugin(["put", "demo", "a", "1", "--user", "app"])).code, 0);
+      assert.deepEqual(targets[0]?.files, ["CA", "CERT", "KEY"]);
+      assert.match(targets[0].gateway?.url ?? "", /^https:\/\/demo-gateway\./);
+    });
+
+    it("says that it needs a gateway", async () => {
+      declare({ secretName: "demo-client", conditions: [{ type: "Ready", reason: "NoGateway", message: "add one" }] });
+      assert.match((await plugin(["get", "demo", "a", "--user", "app"])).err, /NoGateway: add one/);
     });
   });
 

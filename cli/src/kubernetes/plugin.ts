@@ -65,7 +65,7 @@ export async function runPlugin(args: readonly string[], environment: PluginEnvi
 export function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => void): Command {
   const program = createProgram(
     "kubectl-rhea",
-    "Inspects and manages Rhea clusters on Kubernetes, and reads and writes their data through a port-forward.",
+    "Inspects and manages Rhea clusters on Kubernetes, and reads and writes their data through the API server.",
   )
     .usage("[options] COMMAND NAME [arguments]")
     .option(
@@ -74,7 +74,10 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
     )
     .option("--context <name>", "kubeconfig context to use")
     .option("--kubeconfig <file>", "default: KUBECONFIG, then ~/.kube/config")
-    .option("--user <name>", "act as this RheaUser, through a relay pod in its namespace; not a kubeconfig user")
+    .option(
+      "--user <name>",
+      "act as this RheaUser, which must list you, or whose Secret you may read; not a kubeconfig user",
+    )
     .option("--timeout <time>", "timeout of each call to the cluster", "10s")
     .addOption(outputOption())
     .enablePositionalOptions()

@@ -10,6 +10,7 @@ export interface Ended {
 
 export interface RunOptions {
   readonly input?: string;
+  readonly env?: NodeJS.ProcessEnv;
   /** Default 60,000 ms; then the program is killed. */
   readonly timeoutMs?: number;
 }
@@ -17,7 +18,7 @@ export interface RunOptions {
 /** Runs a program to its end. Rejects only where it cannot be started. */
 export function runProgram(program: string, args: readonly string[], options: RunOptions = {}): Promise<Ended> {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio: ["pipe", "pipe", "pipe"] });
+    const child = spawn(program, args, { stdio: ["pipe", "pipe", "pipe"], env: options.env });
     const timer = setTimeout(() => child.kill("SIGKILL"), options.timeoutMs ?? 60_000);
     const [out, err]: [Buffer[], Buffer[]] = [[], []];
     child.stdin.on("error", () => undefined); // it has not waited for its input

@@ -47,7 +47,7 @@ export { startGitServer, type GitServer } from "./git-server.js";
 export { startTeamProgram } from "./team-program.js";
 export { startS3, type S3Server } from "./s3.js";
 export { DEFAULT_DENY, untilReaches, type Targets } from "./network.js";
-export { writeKubeconfig } from "./kubeconfig.js";
+export { writeKubeconfig, writePersonKubeconfig } from "./kubeconfig.js";
 export { note } from "./notes.js";
 export { connectEtcd, etcdEnableAuth, etcdGet, etcdPut, keyspaceFiles } from "./keyspace.js";
 export type { KeyspaceFiles } from "./keyspace.js";

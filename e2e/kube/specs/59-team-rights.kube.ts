@@ -1,11 +1,11 @@
 /** A team works with only the role `edit` in its namespace, while the platform team previews, pauses and mistypes. */
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { folderPerSuite } from "@rhea/testkit";
 import { inClone } from "../../harness/page.js";
 import {
+  HOST_ADDRESS,
   PLUGIN,
   conditionOf,
   etcdGet,
@@ -35,10 +35,6 @@ describe("a team with only its own rights", () => {
   const web = useLane({ labels: LABELS });
   const folder = folderPerSuite();
   const demo = platform.rheaCluster("demo");
-  const children: ChildProcess[] = [];
-  after(() => {
-    for (const child of children) child.kill("SIGKILL");
-  });
 
   const applyCluster = (more: object = {}, matchLabels = SELECTOR, annotations = {}) =>
     demo.apply(
@@ -47,7 +43,11 @@ describe("a team with only its own rights", () => {
         regions: { replicas: 1 },
         stores: { replicas: 1 },
         etcd: { enabled: true },
-        networkPolicy: { clientNamespaceSelector: { matchLabels: { nobody: "has-this" } } },
+        gateway: { replicas: 1 },
+        networkPolicy: {
+          clientNamespaceSelector: { matchLabels: { nobody: "has-this" } },
+          apiServerCIDRs: [`${HOST_ADDRESS}/32`],
+        },
         teams: { namespaceSelector: { matchLabels }, maxQuota: "50Mi" },
         ...more,
       },
@@ -69,22 +69,8 @@ describe("a team with only its own rights", () => {
 
   const asTeam = () => ["--kubeconfig", folder("kubeconfig")];
   const kubectl = (args: readonly string[], input = "") => mustRun("kubectl", [...asTeam(), ...args], { input });
-  const pluginArgs = (args: readonly string[]) => [PLUGIN, ...asTeam(), ...args, "--user", "app"];
   const plugin = (args: readonly string[], input = "") =>
-    runProgram(process.execPath, pluginArgs(args), { input, timeoutMs: WAIT_MS });
-  const relays = () => kubectl(["get", "jobs,pods", "-l", "app.kubernetes.io/name=rhea-relay", "-o", "name"]);
-
-  /** Starts a command that runs until it is killed. */
-  function startPlugin(args: readonly string[]) {
-    const env = { ...process.env, TMPDIR: folder() }; // a killed command leaves its temporary files
-    const child = spawn(process.execPath, pluginArgs(args), { env, stdio: ["ignore", "pipe", "pipe"] });
-    children.push(child);
-    let said = "";
-    for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => (said += String(chunk)));
-    const says = (pattern: RegExp) =>
-      until(`it says ${pattern}`, async () => pattern.exec(said) ?? undefined, WAIT_MS, { describe: async () => said });
-    return { child, says };
-  }
+    runProgram(process.execPath, [PLUGIN, ...asTeam(), ...args, "--user", "app"], { input, timeoutMs: WAIT_MS });
 
   /** Keeps the user's present files, as a running program does, and returns a write with them. */
   async function writerOf(team: Lane, name = "app"): Promise<() => Promise<string>> {
@@ -134,7 +120,6 @@ describe("a team with only its own rights", () => {
       assert.match(out, part);
     assert.match(err, /PERMISSION_DENIED/);
     assert.notEqual(code, 0);
-    await until("the relays are gone", async () => (await relays()) === "", 20_000);
   });
 
   it("diffs its RheaData", async () => {
@@ -178,25 +163,6 @@ describe("a team with only its own rights", () => {
     await until("the file follows", async () => (await read()) === "CHF\n", WAIT_MS);
   });
 
-  it("watches and serves the dashboard for longer than a relay's lease, whose pods go after kill -9", async () => {
-    const watch = startPlugin(["watch", "demo", "--prefix", `${billing.namespace}/`]);
-    const dashboard = startPlugin(["dashboard", "demo", "--listen", "127.0.0.1:0"]);
-    const [url] = await dashboard.says(/http:\S+/);
-    assert.match(await (await fetch(`${url}api/users`)).text(), new RegExp(`app\\.${billing.namespace}`));
-    const deadlines = () => kubectl(["get", "jobs", "-o", "jsonpath={.items[*].spec.activeDeadlineSeconds}"]);
-    const areExtended = async () => (await deadlines()).split(" ").filter((seconds) => Number(seconds) >= 70);
-    await until("both leases have outlasted the first", async () => (await areExtended()).length === 2, WAIT_MS);
-    const admin = await demo.connect();
-    await admin.put(`${billing.namespace}/watched`, "seen");
-    await watch.says(/watched\s+seen/);
-    await kubectl(["delete", "jobs", "--all", "--cascade=foreground"]);
-    await admin.put(`${billing.namespace}/watched`, "again");
-    await watch.says(/watched\s+again/);
-    for (const { child } of [watch, dashboard]) child.kill("SIGKILL");
-    const gone = await timed(() => until("the relays are gone", async () => (await relays()) === "", WAIT_MS));
-    note("kill -9 until the relay is gone", `${gone.seconds} s`);
-  });
-
   it("gets an Event when it nears its quota", async () => {
     const admin = await demo.connect();
     for (let at = 0; at < 28; at++) await admin.put(`${billing.namespace}/big/${at}`, randomBytes(64 * 1_024));
@@ -226,7 +192,7 @@ describe("a team with only its own rights", () => {
     await shop.apply(manifest(shop, "RheaUser", "second"));
     await shop.apply(manifest(shop, "RheaKeyspace", "etcd", { quota: "10Mi" }));
     await kubectl(["apply", "-f", "-"], JSON.stringify(config({ currency: "SEK" })));
-    await reaches(shop, "second", "NoGateway");
+    await reaches(shop, "second", "Ready");
     await keyspaceFiles(shop, "etcd");
     const admin = await demo.connect();
     const currency = async () => String(await admin.get(`${billing.namespace}/config/currency`));

@@ -24,8 +24,7 @@ describe("a team that undoes its mistakes", () => {
   async function rheactl([command = "", ...args]: readonly string[]): Promise<string> {
     const words = [PLUGIN, ...asTeam(), command, "demo", ...args, "--user", "app"];
     const { out, err } = await runProgram(process.execPath, words, { timeoutMs: 90_000 });
-    // A new relay pod's first connection can be refused. The command then warns, and retries.
-    return out + err.replaceAll(/^tunnel to .*\n/gm, "");
+    return out + err;
   }
 
   async function apply(document: string): Promise<void> {
@@ -43,7 +42,13 @@ describe("a team that undoes its mistakes", () => {
   it("onboards itself", async () => {
     const demo = platform.rheaCluster("demo");
     const teams = { namespaceSelector: { matchLabels: LABELS }, maxQuota: "50Mi" };
-    await demo.apply({ pd: { replicas: 1 }, regions: { replicas: 1 }, stores: { replicas: 1 }, teams });
+    await demo.apply({
+      pd: { replicas: 1 },
+      regions: { replicas: 1 },
+      stores: { replicas: 1 },
+      gateway: { replicas: 1 },
+      teams,
+    });
     await writeKubeconfig(team, "edit", folder("kubeconfig"));
     await kubectl(["apply", "-f", "-"], manifest("RheaUser", "app", {}));
     await demo.untilReady(180_000);

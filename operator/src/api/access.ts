@@ -1,10 +1,11 @@
 /** Compares and intersects the access of users, and narrows a RheaCluster's spec by an edit. Pure. */
+import { isDeepStrictEqual } from "node:util";
 import { commonGrants, isGrantCovered } from "@rhea/proto";
-import { quantityBytes, type RheaClusterSpec, type UserSpec } from "@rhea/resources";
+import { quantityBytes, type RheaClusterSpec, type RheaUserSpec, type UserSpec } from "@rhea/resources";
 import { defined } from "../defined.js";
 
 /** What a RheaUser asks for, with its defaults. */
-export type Access = Required<Pick<UserSpec, "grants" | "quota" | "serviceAccounts">>;
+export type Access = Required<Pick<UserSpec, "grants" | "quota" | "serviceAccounts">> & Pick<RheaUserSpec, "subjects">;
 
 type Accounts = Access["serviceAccounts"];
 
@@ -14,12 +15,16 @@ function commonAccounts(a: Accounts, b: Accounts): Accounts {
   return a.filter(({ namespace, name }) => b.some((other) => other.namespace === namespace && other.name === name));
 }
 
+const commonItems = <T>(a: readonly T[] | undefined, b: readonly T[] = []): T[] | undefined =>
+  a?.filter((item) => b.some((other) => isDeepStrictEqual(item, other)));
+
 /** The access that both give. */
 export function commonAccess(a: Access, b: Access): Access {
   return {
     grants: commonGrants(a.grants, b.grants),
     quota: quantityBytes(b.quota) < quantityBytes(a.quota) ? b.quota : a.quota,
     serviceAccounts: commonAccounts(a.serviceAccounts, b.serviceAccounts),
+    ...defined({ subjects: commonItems(a.subjects, b.subjects) }),
   };
 }
 
@@ -28,7 +33,8 @@ export function isWithin(access: Access, bound: Access): boolean {
   return (
     access.grants.every((grant) => isGrantCovered(grant, bound.grants)) &&
     quantityBytes(access.quota) <= quantityBytes(bound.quota) &&
-    commonAccounts(access.serviceAccounts, bound.serviceAccounts).length === access.serviceAccounts.length
+    commonAccounts(access.serviceAccounts, bound.serviceAccounts).length === access.serviceAccounts.length &&
+    commonItems(access.subjects, bound.subjects)?.length === access.subjects?.length
   );
 }
 
@@ -49,8 +55,11 @@ export function narrowSpec(before: RheaClusterSpec, after: RheaClusterSpec): Rhe
   const { allowedNamespaces: allowed = [] } = after.etcd ?? before.etcd ?? {};
   const allowedNamespaces = before.etcd?.allowedNamespaces?.filter((namespace) => allowed.includes(namespace));
   const { revokeAdminCertificatesBefore } = after.tls ?? {};
+  const { issuers: kept } = after.gateway ?? before.gateway ?? {};
+  const issuers = commonItems(before.gateway?.issuers, kept);
   return {
     ...before,
+    ...(issuers && { gateway: { ...before.gateway, issuers } }),
     ...defined({ users, dataGrants, etcd: before.etcd && { ...before.etcd, ...defined({ allowedNamespaces }) } }),
     ...(revokeAdminCertificatesBefore !== undefined && { tls: { ...before.tls, revokeAdminCertificatesBefore } }),
   };

@@ -31,10 +31,11 @@ export {
   isPrefixReserved,
   prefixProblem,
   teamPrefix,
+  unusableSubject,
   wantedAccess,
 } from "./teams.js";
 export { commonAccess, isWithin, narrowSpec, type Access } from "./access.js";
-export { isTeamUser, pdUserOf, type DeclaredUser } from "./users.js";
+export { isTeamUser, loginNameOf, pdUserOf, type DeclaredUser } from "./users.js";
 export {
   API_VERSION,
   BACKUP_KIND,

@@ -91,7 +91,7 @@ export interface DesiredEtcd extends Pick<EtcdSpec, "keyspacePorts" | "serverNam
 }
 
 /** How the HTTP API is served on Kubernetes. */
-export interface DesiredGateway extends Pick<GatewaySpec, "certificateSecret"> {
+export interface DesiredGateway extends Pick<GatewaySpec, "certificateSecret" | "issuers" | "proxyGroups"> {
   readonly replicas: number;
   readonly pod: DesiredPod;
   readonly service: NonNullable<GatewaySpec["service"]>;
@@ -183,6 +183,7 @@ export interface DesiredCluster {
     readonly clientNamespaceLabels?: Readonly<Record<string, string>>;
     readonly teamNamespaceLabels?: Readonly<Record<string, string>>;
     readonly metricsNamespaceLabels?: Readonly<Record<string, string>>;
+    readonly apiServerCidrs?: readonly string[];
   };
 }
 
@@ -299,7 +300,10 @@ function networkPolicyOf({ networkPolicy = {}, teams }: RheaCluster["spec"]): De
   return {
     isEnabled: enabled,
     ...(clients?.matchLabels === undefined ? {} : { clientNamespaceLabels: clients.matchLabels }),
-    ...defined({ teamNamespaceLabels: teams?.namespaceSelector.matchLabels }),
+    ...defined({
+      teamNamespaceLabels: teams?.namespaceSelector.matchLabels,
+      apiServerCidrs: networkPolicy.apiServerCIDRs,
+    }),
     ...(metrics === undefined ? {} : { metricsNamespaceLabels: metrics.matchLabels ?? {} }),
   };
 }
@@ -379,9 +383,22 @@ function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): DesiredEtcd {
   };
 }
 
-function gatewayOf({ replicas = 2, dnsNames = [], certificateSecret, ...pod }: GatewaySpec): DesiredGateway {
+function gatewayOf({
+  replicas = 2,
+  dnsNames = [],
+  certificateSecret,
+  issuers,
+  proxyGroups,
+  ...pod
+}: GatewaySpec): DesiredGateway {
   const service = { type: "ClusterIP", ...pod.service } as const;
-  return { replicas, pod: podOf(pod, GATEWAY_REQUESTS), service, dnsNames, ...defined({ certificateSecret }) };
+  return {
+    replicas,
+    pod: podOf(pod, GATEWAY_REQUESTS),
+    service,
+    dnsNames,
+    ...defined({ certificateSecret, issuers, proxyGroups }),
+  };
 }
 
 function pauseOf({ until, reason = "" }: PauseSpec): NonNullable<DesiredCluster["pause"]> {

@@ -1,6 +1,8 @@
 /** The bound that `spec.teams` puts on each team's namespace. Pure. */
+import { subjectProblem, type Subject } from "@rhea/common";
 import { quantityBytes, type RheaClusterSpec, type RheaUserSpec, type TeamsSpec, type UserSpec } from "@rhea/resources";
 import type { ClaimRule } from "@rhea/resources/data";
+import { defined } from "../defined.js";
 import { overlaps, type Access } from "./access.js";
 
 export const DEFAULT_MAX_USERS = 32;
@@ -8,7 +10,12 @@ export const DEFAULT_MAX_USERS = 32;
 type Grant = Access["grants"][number];
 
 export interface Refusal {
-  readonly reason: "PrefixReserved" | "PrefixNotAllowed" | "QuotaNotAllowed" | "ServiceAccountNotAllowed";
+  readonly reason:
+    | "PrefixReserved"
+    | "PrefixNotAllowed"
+    | "QuotaNotAllowed"
+    | "ServiceAccountNotAllowed"
+    | "SubjectNotAllowed";
   readonly message: string;
 }
 
@@ -22,6 +29,7 @@ export function wantedAccess(spec: RheaUserSpec, namespace: string, { maxQuota }
     grants: spec.grants ?? [{ prefix: teamPrefix(namespace), access: "write" }],
     quota: spec.quota ?? maxQuota,
     serviceAccounts: (spec.serviceAccounts ?? []).map((account) => ({ namespace, ...account })),
+    ...defined({ subjects: spec.subjects }),
   };
 }
 
@@ -110,9 +118,21 @@ export function grantProblem(
   return `the prefix ${JSON.stringify(prefix)} does not belong to namespace ${namespace}: start it with ${own}${shared}`;
 }
 
+/** Explains why a subject would match nobody in this cluster. */
+export function unusableSubject(subject: Subject, { gateway }: RheaClusterSpec): string | undefined {
+  const problem = subjectProblem(subject);
+  if (problem !== undefined || subject.issuer === undefined) return problem;
+  const { issuers = [] } = gateway ?? {};
+  const issuer = issuers.find(({ name }) => name === subject.issuer);
+  if (issuer === undefined)
+    return `the cluster has no issuer ${subject.issuer}: its spec.gateway.issuers has ${issuers.map(({ name }) => name).join(", ") || "none"}`;
+  const lacksGroups = subject.group !== undefined && issuer.groupsClaim === undefined;
+  return lacksGroups ? `the issuer ${issuer.name} has no groupsClaim, so no token has a group` : undefined;
+}
+
 /** Explains what a RheaUser in a team's namespace asks for beyond the bound. */
 export function boundProblem(
-  { grants, quota, serviceAccounts }: Access,
+  { grants, quota, serviceAccounts, subjects = [] }: Access,
   namespace: string,
   cluster: RheaClusterSpec,
   teams: TeamsSpec,
@@ -126,6 +146,10 @@ export function boundProblem(
       reason: "QuotaNotAllowed",
       message: `the quota ${quota} is above the cluster's spec.teams.maxQuota: ask for at most ${teams.maxQuota}`,
     };
+  for (const [at, subject] of subjects.entries()) {
+    const problem = unusableSubject(subject, cluster);
+    if (problem !== undefined) return { reason: "SubjectNotAllowed", message: `spec.subjects[${at}]: ${problem}` };
+  }
   const foreign = serviceAccounts.find((account) => account.namespace !== namespace);
   if (foreign === undefined) return undefined;
   const message = `the ServiceAccount ${foreign.namespace}/${foreign.name} is not in namespace ${namespace}: remove it`;

@@ -3,7 +3,7 @@
  * `planCertificates` plans from the current Secrets, and `makeSecret` generates keys and signs. The caller reads and
  * writes the Secrets, and injects the time.
  */
-export { createCa, createSigningRequest, issue } from "./issue.js";
+export { createCa, createSigningRequest, issue, issueForRequest } from "./issue.js";
 export type { KeyPair } from "./issue.js";
 export { describe as describeCertificate, splitPem } from "./parse.js";
 export { caFileOf, isSameAuthority } from "./authority.js";

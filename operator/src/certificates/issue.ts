@@ -131,6 +131,11 @@ interface Terms {
   readonly endorserKeyPem?: string | undefined;
 }
 
+interface Signer {
+  readonly ca: KeyPair;
+  readonly rng: Rng;
+}
+
 function urisOf(request: Subject & Terms, publicKey: webcrypto.CryptoKey): string[] {
   const { uri, secondUri, endorserKeyPem, nowMs, validMs } = request;
   if (uri === undefined) return [];
@@ -171,7 +176,7 @@ interface KeyType {
 
 /** Makes a key, and a PKCS #10 request for an issuer to sign. */
 export async function createSigningRequest(
-  request: CertificateRequest & Terms,
+  request: Subject & Terms,
   { algorithm, size }: KeyType,
 ): Promise<{ readonly csrPem: string; readonly keyPem: string }> {
   const x509 = await load();
@@ -196,10 +201,21 @@ export async function createSigningRequest(
  * Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. The
  * certificate must have exactly the requested names and usages, or leaf.ts would have it reissued in every reconcile.
  */
-export async function issue(request: Subject & Terms & { readonly ca: KeyPair; readonly rng: Rng }): Promise<KeyPair> {
+export async function issue(request: Subject & Terms & Signer): Promise<KeyPair> {
+  const { pair, keyPem } = await newKey();
+  return { certPem: await sign(request, pair.publicKey), keyPem };
+}
+
+/** Like {@link issue}, for the key of a PKCS #10 request, of which it uses nothing else. Throws if that is invalid. */
+export async function issueForRequest(request: Subject & Terms & Signer, csrPem: string): Promise<string> {
+  const csr = new (await load()).Pkcs10CertificateRequest(csrPem);
+  if (!(await csr.verify(webcrypto))) throw new RheaError("INVALID_ARGUMENT", "the request is not signed by its key");
+  return sign(request, await csr.publicKey.export(webcrypto));
+}
+
+async function sign(request: Subject & Terms & Signer, publicKey: webcrypto.CryptoKey): Promise<string> {
   const { ca, commonName, validMs, nowMs, rng } = request;
   const x509 = await load();
-  const { pair, keyPem } = await newKey();
   const authority = new x509.X509Certificate(ca.certPem);
   // Tools derive key IDs differently, and OpenSSL rejects a certificate that does not repeat its issuer's.
   const keyId = authority.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
@@ -215,16 +231,16 @@ export async function issue(request: Subject & Terms & { readonly ca: KeyPair; r
       notBefore: notBeforeOf(nowMs, request.revokedBeforeMs),
       notAfter: new Date(Math.min(nowMs + validMs, describe(ca.certPem).notAfterMs)),
       signingAlgorithm,
-      publicKey: pair.publicKey,
+      publicKey,
       signingKey,
       extensions: [
         new x509.BasicConstraintsExtension(false, undefined, true),
-        ...requestedExtensions(x509, request, pair.publicKey),
-        await x509.SubjectKeyIdentifierExtension.create(pair.publicKey, false, webcrypto),
+        ...requestedExtensions(x509, request, publicKey),
+        await x509.SubjectKeyIdentifierExtension.create(publicKey, false, webcrypto),
         ...(keyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(keyId)]),
       ],
     },
     webcrypto,
   );
-  return { certPem: `${certificate.toString("pem")}\n`, keyPem };
+  return `${certificate.toString("pem")}\n`;
 }

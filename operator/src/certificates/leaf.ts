@@ -95,8 +95,9 @@ export function mismatchOf(
 ): string | undefined {
   const has = (found: readonly string[], required: readonly string[]) =>
     match === "exactly" ? isSameSet(found, required) : required.every((each) => found.includes(each));
-  const uris = info.uris.filter((uri) => match === "exactly" || /^"?rhea:/i.test(uri));
-  if (!isSameSet(uris, [wanted.uri])) return `it names ${uris.join(", ") || "no role"}, not ${wanted.uri}`;
+  const uris = info.uris.filter((uri) => match === "exactly" || /^"?rhea(?:-gateway)?:/i.test(uri));
+  const wantedUris = [wanted.uri, wanted.secondUri ?? []].flat();
+  if (!isSameSet(uris, wantedUris)) return `it names ${uris.join(", ") || "no role"}, not ${wantedUris.join(", ")}`;
   if (!has(info.dnsNames, wanted.dnsNames)) return `its names are ${info.dnsNames.join(", ") || "missing"}`;
   const tolerated = (wanted.toleratedAddresses ?? []).map(canonicalAddress);
   const required = (wanted.ipAddresses ?? []).map(canonicalAddress);
@@ -182,7 +183,7 @@ export function checkLeaf(wanted: DesiredLeaf, input: CertificateInput, active: 
   const fulfilled = rotateCertificates === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: rotateCertificates };
   let action: LeafAction | undefined;
   if (due !== undefined && canIssue) {
-    const { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs } = wanted;
+    const { commonName, dnsNames, ipAddresses, uri, secondUri, usages, revokedBeforeMs } = wanted;
     const endorserKeyPem = readEndorser(input.ca?.data)?.keyPem;
     action = {
       ...common,
@@ -192,7 +193,7 @@ export function checkLeaf(wanted: DesiredLeaf, input: CertificateInput, active: 
       issue: {
         ca: { certPem: active.certificates[0] ?? "", keyPem: active.keyPem },
         chainPem: intermediatesPem(active),
-        request: { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs, endorserKeyPem },
+        request: { commonName, dnsNames, ipAddresses, uri, secondUri, usages, revokedBeforeMs, endorserKeyPem },
       },
     };
   } else if (due !== undefined && issued !== undefined && isSameAuthority(issued.ca, active)) {

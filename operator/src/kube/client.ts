@@ -113,7 +113,7 @@ export interface KubeClient {
     resource: Resource<T>,
     key: ObjectKey,
     patch: object,
-    options?: CallOptions,
+    options?: CallOptions & { readonly subresource?: "approval" | "status" },
   ): Promise<T>;
   /** Replaces an object; with a resource version in its metadata only that version (KUBE_CONFLICT). */
   replace<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CallOptions): Promise<T>;
@@ -190,7 +190,7 @@ function writes(
     applyStatus: (resource, object, callOptions) => write("apply", resource, object, callOptions, forceApply, "status"),
     replace: (resource, object, callOptions) => write("update", resource, object, callOptions, { query }),
     async mergePatch(resource, key, body, callOptions) {
-      const call = callOf("patch", objectPath(resource, key), callOptions);
+      const call = callOf("patch", objectPath(resource, key, callOptions?.subresource), callOptions);
       return objectCall(context, { ...call, query, body, contentType: "application/merge-patch+json" });
     },
     async delete(resource, key, callOptions = {}) {

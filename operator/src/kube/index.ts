@@ -12,14 +12,14 @@
 export { createKubeClient } from "./client.js";
 export type { CallOptions, KubeClient, KubePage, ListOptions, WatchOptions } from "./client.js";
 export type { RequestReport } from "./call.js";
-export { loadKubeConfig } from "./endpoint.js";
+export { loadKubeConfig, type KubeEndpoint } from "./endpoint.js";
 export { delay } from "./http.js";
 export { Informer } from "./informer.js";
 export type { Change, InformerOptions, InformerView } from "./informer.js";
 export { errorOfResponse, isKubeNotFound, isNamespaceTerminating, isQuotaRefusal, quotaAmounts } from "./kube-error.js";
 export * from "./objects.js";
 export { createPortForward } from "./port-forward.js";
-export { RESOURCES, apiVersionOf } from "./resources.js";
+export { RESOURCES, apiVersionOf, objectPath } from "./resources.js";
 export type { Resource } from "./resources.js";
 export { rheaContainer, rheaContainerName, rheaContainerStatus, type ContainerStatus } from "./rhea-container.js";
 export type { WatchEvent } from "./watch-stream.js";

@@ -29,10 +29,12 @@ export interface ObjectKey {
 }
 
 export type ClusterRoleBinding = Wire<Api.V1ClusterRoleBinding>;
+export type CertificateSigningRequest = Wire<Api.V1CertificateSigningRequest>;
+export type Role = Wire<Api.V1Role>;
 export type RoleBinding = Wire<Api.V1RoleBinding>;
 export type ConfigMap = Wire<Api.V1ConfigMap>;
 export type Deployment = Wire<Api.V1Deployment>;
-export type Job = Wire<Api.V1Job>;
+export type SelfSubjectReview = Wire<Api.V1SelfSubjectReview>;
 /** An event of `events.k8s.io/v1`. */
 export type KubeEvent = Wire<Api.EventsV1Event>;
 export type Lease = Wire<Api.V1Lease>;

@@ -35,4 +35,4 @@ export { describeSlowStores } from "./status/slow-stores.js";
 export { mustChangeNode } from "./health/node-conflict.js";
 export { COMPLETE, IMPAIRMENTS } from "./rollout/record.js";
 export type { Component, Revision, Rollout, RolloutState } from "./rollout/record.js";
-export { accessText, planAccess } from "./pd/cluster-config.js";
+export { accessText, userFor, planAccess } from "./pd/cluster-config.js";

@@ -276,6 +276,7 @@ export interface PdUser {
   readonly weight?: number | null;
   readonly quotaBytes?: number | null;
   readonly sharedQuota?: { readonly prefix: string; readonly bytes: number } | null;
+  readonly subjects?: { readonly ids: readonly number[] } | null;
   readonly grants: readonly { readonly prefix: string; readonly access: string }[];
 }
 

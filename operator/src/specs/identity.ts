@@ -2,7 +2,7 @@
  * The names, labels and annotations of a cluster's Kubernetes objects. Users rely on them: see
  * docs/internals/operator.md.
  */
-import { CLUSTER_LABEL, COMPONENT_LABEL, PORTS, serviceName } from "@rhea/common/kubernetes";
+import { CLUSTER_LABEL, COMPONENT_LABEL, PORTS, gatewayName, serviceName } from "@rhea/common/kubernetes";
 import { createHash } from "node:crypto";
 import { API_VERSION, KIND, type MetadataSpec } from "../api/index.js";
 import type { KubeObject, ObjectMeta } from "../kube/index.js";
@@ -138,11 +138,6 @@ export function etcdUrl(cluster: NamespacedName): string {
   return `https://${etcdHost(cluster)}:${PORTS.etcd}`;
 }
 
-/** Returns the name of the gateway's Deployment, Service, ServiceAccount, budget and Secret of users. */
-export function gatewayName(cluster: Named): string {
-  return `${cluster.name}-gateway`;
-}
-
 /** A Secret holds 1 MiB, so the gateway gets the certificates of RheaUsers in a group of this many. */
 const SHARDS = 16;
 /** Later groups take the users that do not fit, as with RSA keys and long chains. All hold 29 KiB for each user. */
@@ -159,10 +154,6 @@ export function gatewayShardNames(cluster: Named, which: "first" | "all"): strin
 export function gatewaySecretsFor(cluster: Named, user: string): string[] {
   const shard = createHash("sha256").update(user).digest().readUInt8() % SHARDS;
   return Array.from({ length: SHARD_GROUPS }, (_, group) => shardName(cluster, group * SHARDS + shard));
-}
-
-export function gatewayHost(cluster: NamespacedName): string {
-  return `${gatewayName(cluster)}.${cluster.namespace}.svc`;
 }
 
 /** The audience of ServiceAccount tokens. Unlike the cluster's ID, it is known in advance and survives a restore. */
@@ -267,3 +258,12 @@ export function ownMetadataOf(
     ownerReferences: ownedBy(cluster),
   };
 }
+
+const GATEWAY_COPY = ".gateway";
+
+/** The Secret with the gateway's own certificate of a user, with which it may name the author of a write. */
+export function gatewayUserSecretName(cluster: Named, user: string): string {
+  return userSecretName(cluster, user) + GATEWAY_COPY;
+}
+
+export const isGatewayUserSecret = (name: string): boolean => name.endsWith(GATEWAY_COPY);

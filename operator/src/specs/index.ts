@@ -49,6 +49,8 @@ export {
   gatewayShardNames,
   tlsSecretName,
   tokenAudience,
+  gatewayUserSecretName,
+  isGatewayUserSecret,
   userSecretName,
 } from "./identity.js";
 export type { ClusterIdentity, Component } from "./identity.js";
@@ -90,3 +92,4 @@ export {
 } from "./revision.js";
 export { listOf, meets, type Requirement } from "./requirements.js";
 export { revisionIdOf, rolloutAnnotation, rolloutOf } from "./rollout-annotation.js";
+export { buildProxyAccess, proxyGroupsOf } from "./proxy-access.js";

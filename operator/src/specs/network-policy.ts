@@ -3,6 +3,7 @@ import type { DesiredCluster, DesiredEtcd, RheaClusterSpec } from "../api/index.
 import type { NetworkPolicy } from "../kube/index.js";
 import { etcdPorts } from "./etcd-ports.js";
 import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Workload } from "./identity.js";
+import { proxyGroupsOf } from "./proxy-access.js";
 
 type Labels = Readonly<Record<string, string>>;
 type IngressRule = NonNullable<NonNullable<NetworkPolicy["spec"]>["ingress"]>[number];
@@ -142,11 +143,25 @@ export function buildBackupNetworkPolicy(
   };
 }
 
-/** Adds to the cluster's policy: clients reach the gateway, and the gateway reaches the API server to review tokens. */
-export function buildGatewayNetworkPolicy(
-  cluster: ClusterIdentity,
-  { gateway, networkPolicy }: DesiredCluster,
-): NetworkPolicy {
+/** The API server is in no namespace, and the address that its proxy calls from depends on the network plugin. */
+function proxyRules(desired: DesiredCluster): IngressRule[] {
+  const { clientNamespaceLabels, apiServerCidrs = [] } = desired.networkPolicy;
+  if (proxyGroupsOf(desired).length === 0) return [];
+  if (clientNamespaceLabels === undefined) return [admitAll([PORTS.gateway])];
+  const from = [
+    namespaces({ [NAMESPACE_NAME]: "kube-system" }),
+    ...apiServerCidrs.map((cidr) => ({ ipBlock: { cidr } })),
+  ];
+  return [{ from, ports: [tcp(PORTS.gateway)] }];
+}
+
+/**
+ * Adds to the cluster's policy: clients and the API server's proxy reach the gateway, and the gateway reaches the API
+ * server to review tokens, and the issuers for their keys.
+ */
+export function buildGatewayNetworkPolicy(cluster: ClusterIdentity, desired: DesiredCluster): NetworkPolicy {
+  const { gateway, networkPolicy } = desired;
+  const issuerPorts = (gateway?.issuers ?? []).map(({ url }) => Number(URL.parse(url)?.port || 443));
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -158,8 +173,9 @@ export function buildGatewayNetworkPolicy(
         gateway?.service.type === "ClusterIP"
           ? admit(clients(networkPolicy.clientNamespaceLabels, networkPolicy.teamNamespaceLabels), [PORTS.gateway])
           : admitAll([PORTS.gateway]),
+        ...proxyRules(desired),
       ],
-      egress: [{ ports: API_SERVER_PORTS.map(tcp) }],
+      egress: [{ ports: [...new Set([...API_SERVER_PORTS, ...issuerPorts])].map(tcp) }],
     },
   };
 }

@@ -461,6 +461,12 @@ const SPECS: Rows = [
   ["a node port", undefined, exposed({ service: { type: "NodePort", nodePort: 30443 } }), ACCEPTED],
   ["a node port without its type", undefined, exposed({ service: { nodePort: 30443 } }), "require the type NodePort"],
   ["a class without its type", undefined, exposed({ service: { loadBalancerClass: "a" } }), "the type LoadBalancer"],
+  [
+    "an issuer named kubernetes",
+    undefined,
+    { gateway: { issuers: [{ name: "kubernetes", url: "https://a.example", audience: "a" }] } },
+    "the issuer name kubernetes",
+  ],
   ["a gateway without TLS", undefined, { gateway: {}, tls: { enabled: false } }, "gateway requires TLS"],
   ["a gateway under PD's name", undefined, { gateway: { dnsNames: ["rules-pd.ns.svc"] } }, "gateway.dnsNames must not"],
   [

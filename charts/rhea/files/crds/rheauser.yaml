@@ -31,7 +31,7 @@ spec:
         - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
       schema:
         openAPIV3Schema:
-          description: RheaUser gives an application access to the native keys under its namespace's prefix, NAMESPACE/. The Secret NAME-rhea gets its certificate and the cluster's addresses. Deleting it ends the access and keeps the keys.
+          description: RheaUser gives an application, people and jobs access to the native keys under its namespace's prefix, NAMESPACE/. The Secret NAME-rhea gets its certificate and the cluster's addresses. Deleting it ends the access and keeps the keys.
           type: object
           required: [spec]
           x-kubernetes-validations:
@@ -113,6 +113,47 @@ spec:
                         description: If set, it must be this object's namespace.
                         type: string
                         maxLength: 63
+                subjects:
+                  description: People and jobs who may act as this user under their own name. Removing one ends its access within seconds. It needs the cluster's spec.gateway.
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  maxItems: 32
+                  items:
+                    description: UserSubject is a user or group of Kubernetes, with kind and name, or the tokens of an issuer that match each of user, group and claims that is set.
+                    type: object
+                    properties:
+                      kind:
+                        description: Either User or Group, as Kubernetes knows them.
+                        type: string
+                        enum: [User, Group]
+                      name:
+                        description: Name of that user or group.
+                        type: string
+                        maxLength: 256
+                      issuer:
+                        description: Name of one of the cluster's gateway.issuers.
+                        type: string
+                        maxLength: 63
+                      # A dropped null would admit more, so the conditions keep theirs for the operator to refuse.
+                      user:
+                        description: Value of the issuer's usernameClaim.
+                        type: string
+                        nullable: true
+                        maxLength: 256
+                      group:
+                        description: One of the values of the issuer's groupsClaim.
+                        type: string
+                        nullable: true
+                        maxLength: 256
+                      claims:
+                        description: Claims that the token must have, with exactly these values, such as repository and ref.
+                        type: object
+                        nullable: true
+                        maxProperties: 8
+                        additionalProperties:
+                          type: string
+                          nullable: true
+                          maxLength: 256
                 revokeCertificatesBefore:
                   description: Revokes the user's certificates that were issued before this time (RFC 3339), and puts a new one in its Secret. Set it to the current time. Removing it does not undo the revocation.
                   type: string
@@ -132,9 +173,6 @@ spec:
                   type: string
                 secretName:
                   description: The Secret that applications mount.
-                  type: string
-                image:
-                  description: The image that the cluster runs, which kubectl rhea --user also starts its relay pod from.
                   type: string
                 quota:
                   description: The quota in force.

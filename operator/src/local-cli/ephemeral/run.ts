@@ -8,6 +8,7 @@ import {
   renderStatus,
   startLocalCluster,
   startWatchdog,
+  writeFolder,
   type LocalCluster,
   type LocalStatus,
 } from "../../platforms/process/index.js";
@@ -98,7 +99,10 @@ async function untilUsable(
     return { status, credentialsDir: writeCredentials(status, cluster.clusterId, "anonymous", undefined) };
   let credentialsDir = "";
   for (const [id, { name, grants }] of team.users) {
-    const folder = writeCredentials(status, cluster.clusterId, id, team.tls.userCertificates.get(name));
+    const files = team.tls.userCertificates.get(name);
+    const folder = writeCredentials(status, cluster.clusterId, id, files);
+    const login = { "ca.crt": files?.["ca.crt"] ?? "", token: team.tokens.get(name) ?? "" };
+    if (status.gateway !== undefined) writeFolder(`${folder}.token`, { ...login, endpoints: status.gateway.url });
     if (id === team.chosen) credentialsDir = folder;
     if (grants[0] !== undefined) await untilAdmitted(folder, status.pd, grants[0].prefix);
   }

@@ -14,6 +14,7 @@ import {
 } from "../../platforms/process/index.js";
 import type { Installation, Options } from "../command.js";
 import { admitTeam, chooseUser, type Team } from "./team.js";
+import { issueTokens, type LocalTokens } from "./tokens.js";
 
 /** Grants and quotas do not depend on replication, and each further process slows the start. */
 const TEAM_CLUSTER = { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { replicas: 1 } } as const;
@@ -21,7 +22,7 @@ const TEAM_CLUSTER = { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { 
 export interface Setup {
   readonly source: ClusterSource;
   /** `chosen` is the user whose credentials the variables name. */
-  readonly team?: Team & { readonly tls: LocalTls; readonly chosen: string };
+  readonly team?: Team & Pick<LocalTokens, "tokens"> & { readonly tls: LocalTls; readonly chosen: string };
 }
 
 /** @throws {RheaError} INVALID_CONFIG or INVALID_ARGUMENT, before any process has started */
@@ -37,8 +38,12 @@ export async function prepare(
     const chosen = chooseUser(team, options.user);
     const clusterId = randomClusterId(nodeRng);
     const metadata = { name: team.clusterName, annotations: { [CLUSTER_ID_ANNOTATION]: String(clusterId) } };
-    const tls = await createLocalTls(join(dataDir, "tls"), clusterId, [...team.users.values()]);
-    return { source: { cluster: { metadata, spec: TEAM_CLUSTER }, data: team.data }, team: { ...team, tls, chosen } };
+    const { issuer, users, tokens } = await issueTokens([...team.users.values()]);
+    const tls = await createLocalTls(join(dataDir, "tls"), clusterId, users, [issuer]);
+    return {
+      source: { cluster: { metadata, spec: TEAM_CLUSTER }, data: team.data },
+      team: { ...team, tls, tokens, chosen },
+    };
   }
   if ((options.user ?? options.namespace) !== undefined)
     throw new RheaError("INVALID_ARGUMENT", "--user and --namespace need files with a RheaUser");

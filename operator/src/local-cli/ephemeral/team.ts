@@ -111,12 +111,15 @@ export function admitTeam(given: readonly Manifest[], namespace: string | undefi
   };
 }
 
-/** A cluster that shares no prefix, so that a grant is admitted only if every cluster would admit it. */
+/** A cluster that shares no prefix, so that a grant is admitted only if every cluster would admit it. It
+ * has every issuer that a subject names. */
 function assumedSpec(users: readonly Of<RheaUser>[]): RheaClusterSpec {
   const maxQuota = users
     .flatMap(({ value }) => value.spec.quota ?? [])
     .reduce((max, quota) => (quantityBytes(quota) > quantityBytes(max) ? quota : max), ASSUMED_MAX_QUOTA);
-  return { stores: { replicas: 1 }, gateway: {}, teams: { namespaceSelector: { matchLabels: {} }, maxQuota } };
+  const named = new Set(users.flatMap(({ value }) => value.spec.subjects ?? []).flatMap(({ issuer }) => issuer ?? []));
+  const issuers = [...named].map((name) => ({ name, url: "", audience: "", groupsClaim: "groups" }));
+  return { stores: { replicas: 1 }, gateway: { issuers }, teams: { namespaceSelector: { matchLabels: {} }, maxQuota } };
 }
 
 function admitAll(users: readonly Of<RheaUser>[], cluster: RheaClusterSpec, advice: string): Team["users"] {

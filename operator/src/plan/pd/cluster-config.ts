@@ -1,8 +1,8 @@
-import { commonGrants, weightOf } from "@rhea/proto";
+import { SUBJECTS_LEVEL, commonGrants, weightOf } from "@rhea/proto";
 import { clusterSettings, isTeamUser, type DesiredCluster } from "../../api/index.js";
 import { EMPTY_PLAN, type Action, type PlanPart } from "../action.js";
 import { makeContext, type Context } from "../health/store-health.js";
-import type { Observed, PdUser } from "../observed.js";
+import type { Observed, PdUser, PdView } from "../observed.js";
 import { planRevocations } from "./revocations.js";
 
 /**
@@ -16,7 +16,7 @@ export function planClusterConfig(context: Context): PlanPart {
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // processes default to info
   // Skip settings that this version of PD lacks, or every reconcile would send them again.
   const keys = (Object.keys(wanted) as (keyof typeof wanted)[]).filter((key) => known[key] !== undefined);
-  const { users } = desired;
+  const users = desired.users.map((user) => userFor(view, user));
   const { list: revoked, blocked } = planRevocations(context, view);
   const settings = keys
     .filter((key) => wanted[key] !== known[key])
@@ -54,9 +54,11 @@ export function planAccess(observed: Observed, desired: DesiredCluster, now: num
   const known = view?.config.users?.list;
   if (view === undefined || known === undefined) return [];
   const users = desired.users.flatMap((user) => {
-    if (isTeamUser(user)) return [user];
+    if (isTeamUser(user)) return [userFor(view, user)];
     const before = known.find(({ name }) => name === user.name);
-    return before === undefined ? [] : [{ ...before, grants: commonGrants(before.grants, user.grants) }];
+    if (before === undefined) return [];
+    const ids = before.subjects?.ids.filter((id) => user.subjects?.ids.includes(id));
+    return [{ ...before, grants: commonGrants(before.grants, user.grants), ...(ids && { subjects: { ids } }) }];
   });
   const { list: revoked } = planRevocations(context, view);
   const changes = [...listed("users changed", changedUsers(known, users)), ...listed("certificates revoked", revoked)];
@@ -72,11 +74,17 @@ export function isConfigured(context: Context): boolean {
   return blocked.length === 0 && actions.every((action) => "isForTeams" in action);
 }
 
+/** PD stores subjects only from their level on. */
+export function userFor({ featureLevel = 0 }: Pick<PdView, "featureLevel">, { subjects, ...user }: PdUser): PdUser {
+  return featureLevel < SUBJECTS_LEVEL ? user : { ...user, subjects: subjects ?? { ids: [] } };
+}
+
 /** Equal for two users of one name if PD treats them alike. */
 export function accessText(user: PdUser): string {
   const { grants, quotaBytes, sharedQuota } = user;
   const quotas = [quotaBytes ?? 0, sharedQuota?.prefix, sharedQuota?.bytes];
-  return JSON.stringify([weightOf(user), quotas, grants.map(({ prefix, access }) => [prefix, access])]);
+  const logins = user.subjects?.ids ?? [];
+  return JSON.stringify([weightOf(user), quotas, logins, grants.map(({ prefix, access }) => [prefix, access])]);
 }
 
 function changedUsers(known: readonly PdUser[], wanted: readonly PdUser[]): readonly { readonly name: string }[] {

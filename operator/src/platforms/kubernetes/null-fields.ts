@@ -39,9 +39,12 @@ export function droppedNulls({ metadata, spec }: AppliedObject): FieldPath[] {
   }
 }
 
-/** Whether a field at the top of the spec is null, or was until kubectl dropped it. */
-export function isNullField(object: AppliedObject, name: string): boolean {
-  return fieldAt(object.spec, [name]) === null || droppedNulls(object).some(([first]) => first === name);
+/** The nulls in and below a field at the top of the spec, also those that kubectl has dropped. */
+export function nullsWithin(object: AppliedObject, name: string): FieldPath[] {
+  return [
+    ...nullsIn(fieldAt(object.spec, [name]), [name]),
+    ...droppedNulls(object).filter(([first]) => first === name),
+  ];
 }
 
 /** `effect`: what the operator does about them. */

@@ -139,6 +139,8 @@ export class ReconcilerState {
 
   /** The gateway's Deployment as it was last applied, with the generation that resulted. */
   appliedGateway: string | undefined;
+  /** The same for the right to reach it through the API server's proxy. */
+  appliedProxyAccess: string | undefined;
 
   constructor(uid: string) {
     this.uid = uid;

@@ -1,7 +1,7 @@
 /** The certificates of an ephemeral cluster with users. They outlast it, so none is renewed or revoked. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { callerUri, type TlsFiles } from "@rhea/common";
+import { GATEWAY_URI, callerUri, type TlsFiles } from "@rhea/common";
 import { nodeClock, nodeRng } from "@rhea/common/env-node";
 import type { DeclaredUser, ProcessSettings } from "../../api/index.js";
 import { createCa, issue } from "../../certificates/index.js";
@@ -34,15 +34,16 @@ export async function createLocalTls(
   root: string,
   clusterId: number,
   users: readonly DeclaredUser[],
+  issuers: readonly object[] = [],
 ): Promise<LocalTls> {
   const terms = { nowMs: nodeClock.wallMs(), validMs: VALID_MS, rng: nodeRng };
   const ca = await createCa({ name: "rhea --ephemeral", ...terms });
-  const certify = async (role: keyof typeof USAGES, name: string): Promise<CertificateFiles> => {
+  const certify = async (role: keyof typeof USAGES, name: string, secondUri?: string): Promise<CertificateFiles> => {
     const usages = USAGES[role];
     const hosts =
       usages === "client" ? { dnsNames: [] } : { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1", "::1"] };
     const subject = { commonName: name.slice(0, 64), uri: callerUri({ clusterId, role, name }), usages, ...hosts };
-    const { certPem, keyPem } = await issue({ ca, ...subject, ...terms });
+    const { certPem, keyPem } = await issue({ ca, secondUri, ...subject, ...terms });
     return { "ca.crt": ca.certPem, "tls.crt": certPem, "tls.key": keyPem };
   };
   const save = (name: string, files: CertificateFiles): TlsFiles => {
@@ -54,9 +55,11 @@ export async function createLocalTls(
   // The gateway calls the stores with its users' certificates. gateway/src/auth/users.ts reads these files.
   const usersDir = join(root, "users");
   writeFolder(usersDir, { "ca.crt": ca.certPem, "users.json": JSON.stringify(users.map(({ name }) => ({ name }))) });
+  const subjects = Object.fromEntries(users.map(({ name, subjects = [] }) => [name, subjects]));
+  writeFolder(usersDir, { "issuers.json": JSON.stringify(issuers), "subjects.json": JSON.stringify(subjects) });
   for (const { name } of users) {
-    const files = await certify("client", name);
-    userCertificates.set(name, files);
+    userCertificates.set(name, await certify("client", name));
+    const files = await certify("client", name, GATEWAY_URI);
     writeFolder(usersDir, { [`user-${name}.crt`]: files["tls.crt"], [`user-${name}.key`]: files["tls.key"] });
   }
   return {

@@ -445,6 +445,28 @@ export interface GatewayServiceSpec {
   readonly metadata?: MetadataSpec;
 }
 
+/** TokenIssuer says whose tokens to trust, and how to read them. */
+export interface TokenIssuer {
+  /** Name by which subjects and history refer to it. It cannot be kubernetes. */
+  readonly name: string;
+  /** The https URL in the claim iss of its tokens, below which it serves its discovery document. */
+  readonly url: string;
+  /** Value that the claim aud must have. */
+  readonly audience: string;
+  /** Claim that names the person or job. An email must be verified. If unset, sub. */
+  readonly usernameClaim?: string;
+  /** Claim that lists the groups. If unset, no group matches. */
+  readonly groupsClaim?: string;
+  /** Age of a token, in seconds, from which its groups no longer count. If unset, 900. */
+  readonly groupsMaxAgeSeconds?: number;
+  /** Client that rheactl login uses. If unset, the audience. */
+  readonly clientId?: string;
+  /** Scopes that rheactl login asks for. */
+  readonly scopes?: readonly string[];
+  /** CA certificates of the issuer's server, in PEM. If unset, the public ones. */
+  readonly certificateAuthority?: string;
+}
+
 /** GatewaySpec serves the HTTP API to the cluster's users, on port 443 of the Service NAME-gateway. An empty object turns it on. Requires TLS. No change restarts a store. */
 export interface GatewaySpec {
   /** Number of gateway pods. Defaults to 2. */
@@ -459,6 +481,10 @@ export interface GatewaySpec {
   readonly dnsNames?: readonly string[];
   /** Secret in the cluster's namespace with a server certificate of your own, as tls.crt and tls.key. Clients that ask for one of its names get it instead of the operator's. Renewals apply without a restart. */
   readonly certificateSecret?: string;
+  /** OpenID Connect issuers whose tokens log in as the RheaUsers that list a matching subject. The gateway fetches their keys. */
+  readonly issuers?: readonly TokenIssuer[];
+  /** With teams, the Kubernetes groups that may reach the gateway through the API server's proxy, as kubectl rhea --user does. That gives no keys. An empty list closes this route. If unset, system:authenticated. */
+  readonly proxyGroups?: readonly string[];
 }
 
 /** EtcdServiceSpec configures the Service NAME-etcd. */
@@ -583,6 +609,8 @@ export interface NetworkPolicySpec {
   readonly clientNamespaceSelector?: NamespaceSelector;
   /** NamespaceSelector selects the namespaces that may read metrics and status pages. If unset, every address may. */
   readonly metricsNamespaceSelector?: NamespaceSelector;
+  /** With clientNamespaceSelector, the addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none. */
+  readonly apiServerCIDRs?: readonly string[];
   /** What backup and restore pods may reach besides the cluster and DNS. If unset, any address if they use S3 or a podTemplate, and otherwise none. */
   readonly backupEgress?: readonly EgressRule[];
 }
@@ -1555,6 +1583,11 @@ export const CEL_RULES: readonly CelRule[] = [
     "path": "spec.gateway.service.metadata.annotations",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
     "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.gateway.issuers",
+    "rule": "self.all(issuer, issuer.name != 'kubernetes')",
+    "message": "the issuer name kubernetes is reserved for the cluster's own users"
   },
   {
     "path": "spec.etcd",
@@ -3873,6 +3906,103 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "string",
               "minLength": 1,
               "maxLength": 253
+            },
+            "issuers": {
+              "description": "OpenID Connect issuers whose tokens log in as the RheaUsers that list a matching subject. The gateway fetches their keys.",
+              "type": "array",
+              "x-kubernetes-list-type": "map",
+              "x-kubernetes-list-map-keys": [
+                "name"
+              ],
+              "maxItems": 16,
+              "x-kubernetes-validations": [
+                {
+                  "rule": "self.all(issuer, issuer.name != 'kubernetes')",
+                  "message": "the issuer name kubernetes is reserved for the cluster's own users"
+                }
+              ],
+              "items": {
+                "description": "TokenIssuer says whose tokens to trust, and how to read them.",
+                "type": "object",
+                "required": [
+                  "name",
+                  "url",
+                  "audience"
+                ],
+                "properties": {
+                  "name": {
+                    "description": "Name by which subjects and history refer to it. It cannot be kubernetes.",
+                    "type": "string",
+                    "maxLength": 63,
+                    "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                  },
+                  "url": {
+                    "description": "The https URL in the claim iss of its tokens, below which it serves its discovery document.",
+                    "type": "string",
+                    "maxLength": 512,
+                    "pattern": "^https://[A-Za-z0-9.-]+(:[1-9][0-9]{0,3}|:[1-5][0-9]{4})?(/[^?# ]*)?$"
+                  },
+                  "audience": {
+                    "description": "Value that the claim aud must have.",
+                    "type": "string",
+                    "minLength": 1,
+                    "maxLength": 256
+                  },
+                  "usernameClaim": {
+                    "description": "Claim that names the person or job. An email must be verified. If unset, sub.",
+                    "type": "string",
+                    "minLength": 1,
+                    "maxLength": 256
+                  },
+                  "groupsClaim": {
+                    "description": "Claim that lists the groups. If unset, no group matches.",
+                    "type": "string",
+                    "minLength": 1,
+                    "maxLength": 256
+                  },
+                  "groupsMaxAgeSeconds": {
+                    "description": "Age of a token, in seconds, from which its groups no longer count. If unset, 900.",
+                    "type": "integer",
+                    "format": "int32",
+                    "minimum": 60,
+                    "maximum": 86400
+                  },
+                  "clientId": {
+                    "description": "Client that rheactl login uses. If unset, the audience.",
+                    "type": "string",
+                    "minLength": 1,
+                    "maxLength": 256
+                  },
+                  "scopes": {
+                    "description": "Scopes that rheactl login asks for.",
+                    "type": "array",
+                    "x-kubernetes-list-type": "atomic",
+                    "maxItems": 16,
+                    "items": {
+                      "type": "string",
+                      "minLength": 1,
+                      "maxLength": 256
+                    }
+                  },
+                  "certificateAuthority": {
+                    "description": "CA certificates of the issuer's server, in PEM. If unset, the public ones.",
+                    "type": "string",
+                    "minLength": 1,
+                    "maxLength": 16384
+                  }
+                }
+              }
+            },
+            "proxyGroups": {
+              "description": "With teams, the Kubernetes groups that may reach the gateway through the API server's proxy, as kubectl rhea --user does. That gives no keys. An empty list closes this route. If unset, system:authenticated.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 32,
+              "items": {
+                "type": "string",
+                "minLength": 1,
+                "maxLength": 256
+              }
             }
           }
         },
@@ -4194,6 +4324,17 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "maxLength": 63
                   }
                 }
+              }
+            },
+            "apiServerCIDRs": {
+              "description": "With clientNamespaceSelector, the addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 32,
+              "items": {
+                "type": "string",
+                "maxLength": 43,
+                "pattern": "^[0-9a-fA-F:.]+/[0-9]{1,3}$"
               }
             },
             "backupEgress": {

@@ -17,6 +17,22 @@ export interface UserServiceAccount {
   readonly namespace?: string;
 }
 
+/** UserSubject is a user or group of Kubernetes, with kind and name, or the tokens of an issuer that match each of user, group and claims that is set. */
+export interface UserSubject {
+  /** Either User or Group, as Kubernetes knows them. */
+  readonly kind?: "User" | "Group";
+  /** Name of that user or group. */
+  readonly name?: string;
+  /** Name of one of the cluster's gateway.issuers. */
+  readonly issuer?: string;
+  /** Value of the issuer's usernameClaim. */
+  readonly user?: string;
+  /** One of the values of the issuer's groupsClaim. */
+  readonly group?: string;
+  /** Claims that the token must have, with exactly these values, such as repository and ref. */
+  readonly claims?: Readonly<Record<string, string>>;
+}
+
 /** RheaUserSpec asks for access within the cluster's spec.teams. What an edit asks for beyond that is refused, and what it takes away always ends. */
 export interface RheaUserSpec {
   /** Name of the RheaCluster. Immutable. */
@@ -29,6 +45,8 @@ export interface RheaUserSpec {
   readonly quota?: string;
   /** ServiceAccounts of this namespace whose tokens log in to the gateway as this user. The Secret's certificate works without any. A ServiceAccount can belong to only one user. */
   readonly serviceAccounts?: readonly UserServiceAccount[];
+  /** People and jobs who may act as this user under their own name. Removing one ends its access within seconds. It needs the cluster's spec.gateway. */
+  readonly subjects?: readonly UserSubject[];
   /** Revokes the user's certificates that were issued before this time (RFC 3339), and puts a new one in its Secret. Set it to the current time. Removing it does not undo the revocation. */
   readonly revokeCertificatesBefore?: string;
 }
@@ -57,8 +75,6 @@ export interface RheaUserStatus {
   readonly userName?: string;
   /** The Secret that applications mount. */
   readonly secretName?: string;
-  /** The image that the cluster runs, which kubectl rhea --user also starts its relay pod from. */
-  readonly image?: string;
   /** The quota in force. */
   readonly quota?: string;
   /** Number of keys that the user can write, as of measuredAt. */
@@ -71,7 +87,7 @@ export interface RheaUserStatus {
   readonly conditions?: readonly UserCondition[];
 }
 
-/** RheaUser gives an application access to the native keys under its namespace's prefix, NAMESPACE/. The Secret NAME-rhea gets its certificate and the cluster's addresses. Deleting it ends the access and keeps the keys. */
+/** RheaUser gives an application, people and jobs access to the native keys under its namespace's prefix, NAMESPACE/. The Secret NAME-rhea gets its certificate and the cluster's addresses. Deleting it ends the access and keeps the keys. */
 export interface RheaUser {
   /** API version of this schema. */
   readonly apiVersion?: string;
@@ -108,7 +124,7 @@ export const USER_CEL_RULES: readonly CelRule[] = [
 
 /** The OpenAPI schema of RheaUser. */
 export const RHEA_USER_SCHEMA: Readonly<Record<string, unknown>> = {
-  "description": "RheaUser gives an application access to the native keys under its namespace's prefix, NAMESPACE/. The Secret NAME-rhea gets its certificate and the cluster's addresses. Deleting it ends the access and keeps the keys.",
+  "description": "RheaUser gives an application, people and jobs access to the native keys under its namespace's prefix, NAMESPACE/. The Secret NAME-rhea gets its certificate and the cluster's addresses. Deleting it ends the access and keeps the keys.",
   "type": "object",
   "required": [
     "spec"
@@ -225,6 +241,59 @@ export const RHEA_USER_SCHEMA: Readonly<Record<string, unknown>> = {
             }
           }
         },
+        "subjects": {
+          "description": "People and jobs who may act as this user under their own name. Removing one ends its access within seconds. It needs the cluster's spec.gateway.",
+          "type": "array",
+          "x-kubernetes-list-type": "atomic",
+          "maxItems": 32,
+          "items": {
+            "description": "UserSubject is a user or group of Kubernetes, with kind and name, or the tokens of an issuer that match each of user, group and claims that is set.",
+            "type": "object",
+            "properties": {
+              "kind": {
+                "description": "Either User or Group, as Kubernetes knows them.",
+                "type": "string",
+                "enum": [
+                  "User",
+                  "Group"
+                ]
+              },
+              "name": {
+                "description": "Name of that user or group.",
+                "type": "string",
+                "maxLength": 256
+              },
+              "issuer": {
+                "description": "Name of one of the cluster's gateway.issuers.",
+                "type": "string",
+                "maxLength": 63
+              },
+              "user": {
+                "description": "Value of the issuer's usernameClaim.",
+                "type": "string",
+                "nullable": true,
+                "maxLength": 256
+              },
+              "group": {
+                "description": "One of the values of the issuer's groupsClaim.",
+                "type": "string",
+                "nullable": true,
+                "maxLength": 256
+              },
+              "claims": {
+                "description": "Claims that the token must have, with exactly these values, such as repository and ref.",
+                "type": "object",
+                "nullable": true,
+                "maxProperties": 8,
+                "additionalProperties": {
+                  "type": "string",
+                  "nullable": true,
+                  "maxLength": 256
+                }
+              }
+            }
+          }
+        },
         "revokeCertificatesBefore": {
           "description": "Revokes the user's certificates that were issued before this time (RFC 3339), and puts a new one in its Secret. Set it to the current time. Removing it does not undo the revocation.",
           "type": "string",
@@ -251,10 +320,6 @@ export const RHEA_USER_SCHEMA: Readonly<Record<string, unknown>> = {
         },
         "secretName": {
           "description": "The Secret that applications mount.",
-          "type": "string"
-        },
-        "image": {
-          "description": "The image that the cluster runs, which kubectl rhea --user also starts its relay pod from.",
           "type": "string"
         },
         "quota": {

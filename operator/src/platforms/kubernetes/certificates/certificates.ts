@@ -115,7 +115,8 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const recipients = [objects.object.spec.users, ...objects.teamUsers.values()];
   const cacheKey = JSON.stringify([versions, request, userCa?.content, desired.tls, identity.uid, recipients]);
   const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
-  const missing = () => [...names].filter((name) => !contents.has(name) && !objects.teamUsers.has(name));
+  const missing = () =>
+    wanted.flatMap(({ name, teamSinceMs }) => (contents.has(name) || teamSinceMs !== undefined ? [] : name));
   const known = reconcilerState.certificates;
   if (known?.cacheKey === cacheKey && times.wallMs < known.plan.nextMs)
     return { ...outcome(known.plan, objects), missing: missing() };

@@ -10,7 +10,7 @@ import { createSigningRequest, isSameAuthority, readIssued } from "../../../cert
 import type { CertificateInput, DesiredLeaf, Endorser, IssuedCertificate } from "../../../certificates/index.js";
 import { RESOURCES, isKubeNotFound, type CertificateRequest } from "../../../kube/index.js";
 import type { Blocked } from "../../../plan/index.js";
-import { CLUSTER_LABEL } from "../../../specs/index.js";
+import { CLUSTER_LABEL, isGatewayUserSecret } from "../../../specs/index.js";
 import { Writer, abortsReconcile } from "../execute/writer.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import type { IssuerRequest } from "../reconciler-state.js";
@@ -96,7 +96,10 @@ export async function syncRequests(
   // A RheaUser's status reports its own.
   const late = open.filter(
     ([name, { sinceMs, problem }]) =>
-      !objects.teamUsers.has(name) && problem !== undefined && times.nowMs - sinceMs >= PATIENCE_MS,
+      !objects.teamUsers.has(name) &&
+      !isGatewayUserSecret(name) &&
+      problem !== undefined &&
+      times.nowMs - sinceMs >= PATIENCE_MS,
   );
   const [name, first] = late[0] ?? [];
   const isWaiting = open.some(([, { state }]) => state.kind !== "unsent" || state.atMs <= times.nowMs + RETRY.firstMs);

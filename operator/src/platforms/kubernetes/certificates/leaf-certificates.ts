@@ -1,6 +1,6 @@
 /** Decides which certificates a cluster needs, with their names, roles and usages. */
 import { isIP } from "node:net";
-import { callerUri } from "@rhea/common";
+import { GATEWAY_URI, callerUri } from "@rhea/common";
 import { RevocationList } from "@rhea/proto";
 import { routeDnsNames } from "../../../api/index.js";
 import type { DesiredLeaf } from "../../../certificates/index.js";
@@ -11,6 +11,7 @@ import {
   etcdHost,
   gatewayHost,
   gatewayName,
+  gatewayUserSecretName,
   memberHost,
   serviceHost,
   tlsSecretName,
@@ -75,9 +76,18 @@ export function desiredLeaves(
     })),
     ...(desired.gateway ? [{ ...gatewayLeaf(identity, domain, desired.gateway.dnsNames), ...addresses }] : []),
     clientLeaf(identity, admin, "admin", admin, revoked),
-    ...users.map(({ name }) => {
+    ...users.flatMap(({ name, subjects }) => {
       const leaf = clientLeaf(identity, userSecretName(identity, name), "client", name, revoked);
-      return { ...leaf, ...defined({ teamSinceMs: teamUsers.get(leaf.name)?.sinceMs }) };
+      const teamSinceMs = teamUsers.get(leaf.name)?.sinceMs;
+      const own = { ...leaf, ...defined({ teamSinceMs }) };
+      if (desired.gateway === undefined || subjects === undefined) return [own];
+      // An issuer may refuse the second URI, which must not stall the cluster.
+      const marked = {
+        name: gatewayUserSecretName(identity, name),
+        secondUri: GATEWAY_URI,
+        teamSinceMs: teamSinceMs ?? 0,
+      };
+      return [own, { ...leaf, ...marked }];
     }),
   ].map(withAddressEntries);
 }

@@ -44,7 +44,14 @@ function setUp() {
   } as unknown as PlatformDeps;
   const reconcilerState = new ReconcilerState(identity.uid);
   const context = (mode = "Reconcile") =>
-    ({ deps, reconcilerState, objects: api.objects(), writer: api.writer, plan: { mode } }) as ReconcileContext;
+    ({
+      deps,
+      reconcilerState,
+      objects: api.objects(),
+      writer: api.writer,
+      plan: { mode },
+      times: { nowMs: 0, wallMs: 0 },
+    }) as ReconcileContext;
   return {
     api,
     deps,

@@ -9,9 +9,11 @@ import {
   buildGatewayNetworkPolicy,
   buildGatewayService,
   buildGatewayServiceAccount,
+  buildProxyAccess,
   gatewayHost,
   gatewayName,
   gatewayShardNames,
+  proxyGroupsOf,
   selectorOf,
   tlsSecretName,
   tokenAudience,
@@ -23,11 +25,13 @@ import type { ReconcileContext } from "../reconcile-context.js";
 import { isSubset } from "../subset.js";
 import { ensureOrDelete, isUpToDate } from "../execute/sync-objects.js";
 import { Writer, attempt } from "../execute/writer.js";
+import { loginCaOf } from "./login-ca.js";
 import { rolloutProblem, type GatewayOutcome } from "./status.js";
 import { setTokenReviewer } from "./token-reviewers.js";
 import { buildUsersSecrets, serviceAccountProblems, type UsersSecrets } from "./users-secret.js";
 
 const TIMEOUT_MS = 2_000;
+const PROXY_RESYNC_MS = 300_000;
 const SECRET_VERSIONS_ANNOTATION = "rheakv.io/secret-versions";
 
 /** In the Plan and Paused modes it only observes. A cluster without a gateway costs no API call. */
@@ -68,7 +72,7 @@ async function applyGateway(context: ReconcileContext, gateway: DesiredGateway):
   ) => ensureOrDelete(isWanted, cache.store, cache.resource, object, writer);
   const { users = [], teams } = objects.object.spec;
   const hasAccounts = teams !== undefined || users.some(({ serviceAccounts = [] }) => serviceAccounts.length > 0);
-  const secrets = buildUsersSecrets(deps.caches, objects);
+  const secrets = buildUsersSecrets(deps.caches, objects, await loginCaOf(context));
   return [
     ...(await syncUsersSecrets(context, secrets)),
     ...(await ensure(services, buildGatewayService(identity, gateway))),
@@ -81,13 +85,36 @@ async function applyGateway(context: ReconcileContext, gateway: DesiredGateway):
       await setTokenReviewer(deps, identity, hasAccounts);
     })),
     ...(await attempt(name, () => applyDeployment(context, gateway, secrets.mounted))),
+    // Its failure stops only kubectl rhea --user, and leaves the cluster Ready.
+    ...(await attempt(name, () => syncProxyAccess(context))).map(({ object, reason }) => ({ object, reason })),
   ];
+}
+
+/** No informer watches these objects, so an unchanged spec is applied again only after a while. */
+async function syncProxyAccess(context: ReconcileContext): Promise<void> {
+  const { objects, reconcilerState, times } = context;
+  const groups = proxyGroupsOf(objects.desired);
+  const { role, binding } = buildProxyAccess(objects.identity, groups);
+  const version = JSON.stringify([binding, groups.length > 0 && Math.floor(times.nowMs / PROXY_RESYNC_MS)]);
+  if (reconcilerState.appliedProxyAccess === version) return;
+  const wanted: readonly (readonly [Resource<KubeObject>, KubeObject])[] = [
+    [RESOURCES.roles, role],
+    [RESOURCES.roleBindings, binding],
+  ];
+  for (const [resource, object] of wanted) {
+    const live = await find(context, resource, object.metadata?.name);
+    if (groups.length === 0) {
+      if (live !== undefined && !isForeign(live, objects.identity.name))
+        await uncachedWriter(context).remove(resource, live);
+    } else if (!isUpToDate(object, live)) await uncachedWriter(context).apply(resource, object);
+  }
+  reconcilerState.appliedProxyAccess = version;
 }
 
 /** For the Plan and Paused modes: keeps the logins of an existing gateway up to date. */
 export async function syncGatewayUsers(context: ReconcileContext): Promise<readonly Blocked[]> {
   if (cachedSecrets(context).length === 0) return [];
-  return syncUsersSecrets(context, buildUsersSecrets(context.deps.caches, context.objects));
+  return syncUsersSecrets(context, buildUsersSecrets(context.deps.caches, context.objects, await loginCaOf(context)));
 }
 
 async function syncUsersSecrets(context: ReconcileContext, { own, shards }: UsersSecrets): Promise<readonly Blocked[]> {
@@ -145,6 +172,7 @@ async function removeGateway(context: ReconcileContext): Promise<void> {
   if (cachedSecrets(context).length === 0) return;
   const { identity, desired } = context.objects;
   await setTokenReviewer(context.deps, identity, false);
+  await syncProxyAccess(context);
   const owned: readonly (readonly [Resource<KubeObject>, (string | undefined)?])[] = [
     [RESOURCES.services],
     [RESOURCES.deployments],

@@ -6,10 +6,11 @@ import type { RheaKeyspaceSpec } from "../../../api/index.js";
 import { readClientCas } from "../../../certificates/index.js";
 import { defined } from "../../../defined.js";
 import { changedLimits } from "../../keyspace-settings.js";
-import { isNullField, nullMessage } from "../null-fields.js";
+import { nullMessage, nullsWithin } from "../null-fields.js";
 import { readiness, type ObservedKeyspace, type Readiness } from "./observed.js";
 import { wantedCas } from "./plan-secrets.js";
 
+const hasNullNames = ({ object }: ObservedKeyspace): boolean => nullsWithin(object, "clientNames").length > 0;
 const sorted = (cas: readonly Uint8Array[] = []) => cas.map((der) => Buffer.from(der).toString("base64")).sort();
 
 /**
@@ -19,8 +20,7 @@ export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): K
   const { spec } = observed.object;
   const live = clientSettingsOf(info.settings);
   // Without names, every certificate of the CA is admitted while auth is on.
-  const { passwordLogin = false, clientNames = isNullField(observed.object, "clientNames") ? live.clientNames : [] } =
-    spec;
+  const { passwordLogin = false, clientNames = hasNullNames(observed) ? live.clientNames : [] } = spec;
   const given = readClientCas(spec.clientCA);
   // The issuer Secret's CAs, plus spec.clientCA if valid. If that Secret is unreadable or foreign, the live CAs stay.
   const certificates = wantedCas(observed)?.concat(typeof given === "string" ? [] : given);
@@ -35,8 +35,8 @@ export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): K
   });
 }
 
-export function checkClientNames({ object }: ObservedKeyspace): Readiness | undefined {
-  if (!isNullField(object, "clientNames")) return undefined;
+export function checkClientNames(observed: ObservedKeyspace): Readiness | undefined {
+  if (!hasNullNames(observed)) return undefined;
   return readiness("NullField", nullMessage([["clientNames"]], "the keyspace keeps the names that it has"));
 }
 

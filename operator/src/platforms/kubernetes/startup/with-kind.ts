@@ -1,4 +1,4 @@
-import { Informer, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
+import { Informer, type Change, type InformerOptions, type KubeObject, type Resource } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
 import { waitUntilListable } from "./wait-until-listable.js";
@@ -13,14 +13,15 @@ export function watchKind<T extends KubeObject>(
   options: ClusterControllerOptions,
   resource: Resource<T>,
   isDue: (change: Change<T>) => boolean = () => true,
+  selection: Pick<InformerOptions<T>, "namespace" | "fieldSelector"> = { namespace: options.namespace },
 ) {
-  const { kube: client, clock, scheduler, rng, logger, namespace } = options;
+  const { kube: client, clock, scheduler, rng, logger } = options;
   const [name, metrics] = [resource.kind.toLowerCase(), options.metrics?.runtime];
   const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.queue(name) });
   const onChange = (change: Change<T>): void => {
     if (isDue(change)) queue.add(change.key);
   };
-  const informer = new Informer({ client, resource, clock, scheduler, rng, logger, namespace, onChange });
+  const informer = new Informer({ client, resource, clock, scheduler, rng, logger, ...selection, onChange });
   metrics?.informer(informer);
   const createWorkers = (workers: number, reconcile: Parameters<typeof createController>[0]["reconcile"]) =>
     createController({ name, queue, workers, reconcile, clock, logger, metrics });

@@ -22,14 +22,16 @@ import {
   quantityBytes,
   revocationTimeMs,
   teamPrefix,
+  unusableSubject,
   wantedAccess,
   type Access,
   type RheaClusterSpec,
   type TeamsSpec,
 } from "../../../api/index.js";
+import { defined } from "../../../defined.js";
 import { keyOf } from "../../../kube/objects.js"; // the index would bring the Kubernetes client into `rhea`
 import type { PdView } from "../../../plan/index.js";
-import { isNullField, nullMessage } from "../null-fields.js";
+import { nullMessage, nullsWithin } from "../null-fields.js";
 import type { Health } from "../status/kstatus.js";
 import type { Claim, RheaUserObject, TeamUser } from "./team-user.js";
 
@@ -132,8 +134,9 @@ function admit(
     return waiting("Preparing", `the operator has not seen namespace ${namespace} yet: it must be able to list them`);
   const access = wantedAccess(object.spec, namespace, teams);
   if (before !== undefined) roster.narrow(before, access);
-  // Without grants, the user could write all of its namespace's keys.
-  if (isNullField(object, "grants")) return stalled("NullField", nullMessage([["grants"]], "the user gains no access"));
+  // Without grants, the user could write all of its namespace's keys. Without a condition, a subject matches more.
+  const nulls = ["grants", "subjects"].flatMap((field) => nullsWithin(object, field));
+  if (nulls.length > 0) return stalled("NullField", nullMessage(nulls, "the user gains no access"));
   const claim: Claim = holders.has(namespace) ? { kind: "own" } : claimOf(namespace);
   const isRefused = claim.kind === "used" || claim.kind === "earlier";
   const used = isRefused ? { reason: "PrefixReserved", message: claimProblem(namespace, claim.kind) } : undefined;
@@ -196,6 +199,7 @@ class Roster {
       serviceAccounts: user.serviceAccounts.filter(
         ({ namespace, name }) => namespace === user.namespace && !this.#rival(user, `${namespace}/${name}`),
       ),
+      ...defined({ subjects: user.subjects?.filter((one) => unusableSubject(one, this.#cluster) === undefined) }),
       ...shareOf(user.namespace, this.#teams),
     };
   }

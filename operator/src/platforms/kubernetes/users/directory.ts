@@ -20,8 +20,6 @@ export interface UserReport {
   /** The Secret in the cluster's namespace, once its files work. */
   readonly source: Secret | undefined;
   readonly usage: UserUsage | undefined;
-  /** The cluster's. */
-  readonly image: string | undefined;
 }
 
 interface Watched {

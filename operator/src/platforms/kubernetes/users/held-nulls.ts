@@ -10,6 +10,7 @@ const GUARDED: readonly FieldPath[] = [
   ["etcd", "clientNamespaceSelector"],
   ["etcd", "service", "loadBalancerSourceRanges"],
   ["gateway", "service", "loadBalancerSourceRanges"],
+  ["gateway", "proxyGroups"],
   ["backup", "retention"],
 ];
 

@@ -138,11 +138,11 @@ function userStatus(
   wallMs: number,
 ): RheaUserStatus | undefined {
   const { status: live = {} } = object;
-  const { user, usage, image } = report ?? {};
+  const { user, usage } = report ?? {};
   const now = formatTime(wallMs);
   const state = {
     ...healthStatus(object, health, now),
-    ...(user && { userName: user.name, secretName: secretNameOf(object), quota: user.quota, ...defined({ image }) }),
+    ...(user && { userName: user.name, secretName: secretNameOf(object), quota: user.quota }),
   };
   const isSame = isSubset(state, live) && live.userName === user?.name;
   const { keys, size, measuredAt } = live;

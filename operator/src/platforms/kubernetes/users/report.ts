@@ -5,11 +5,10 @@ import { claimRule, exactQuantity, pdUserOf } from "../../../api/index.js";
 import { gateOf } from "../../../backup/index.js";
 import { describeCertificate } from "../../../certificates/index.js";
 import { objectKey, type Secret } from "../../../kube/index.js";
-import { accessText, type PdView } from "../../../plan/index.js";
-import { gatewaySecretsFor, secretTexts, userSecretName } from "../../../specs/index.js";
+import { accessText, userFor, type PdView } from "../../../plan/index.js";
+import { gatewaySecretsFor, gatewayUserSecretName, secretTexts, userSecretName } from "../../../specs/index.js";
 import type { PlatformDeps } from "../deps.js";
 import { retainableSecrets } from "../execute/retention.js";
-import { currentImage } from "../observe/cluster-image.js";
 import type { ClusterObjects } from "../observe/cluster-objects.js";
 import { pdAdmin, targetOf } from "../observe/pd-connection.js";
 import { isRheaReady } from "../observe/readiness.js";
@@ -106,17 +105,19 @@ export function reportUsers(context: Context): void {
   const { users, revocations } = observed.view?.config ?? {};
   const inPd = new Map(users?.list.map((user) => [user.name, user]));
   const revoked = new RevocationList(revocations?.list);
-  const image = currentImage(objects);
   const reportOf = (verdict: Verdict): UserReport => {
     const { object, user, problem } = verdict;
     const { uid, generation } = object.metadata ?? {};
     const known = user && inPd.get(user.name);
-    const isInPd = known !== undefined && user !== undefined && accessText(known) === accessText(pdUserOf(user));
+    const isInPd =
+      known !== undefined &&
+      user !== undefined &&
+      accessText(known) === accessText(userFor(observed.view ?? {}, pdUserOf(user)));
     const source = user && sourceOf(context, user, revoked);
     const usage = user && reconcilerState.usage.byName.get(user.name);
-    const health = healthOf(context, verdict, isInPd && source !== undefined, usage);
+    const health = healthOf(context, verdict, isInPd && source !== undefined && admitsSubjects(context, user), usage);
     const isTentative = problem === undefined && source !== undefined && !isInPd;
-    const facts = { uid, generation, health, isTentative, user, usage, image };
+    const facts = { uid, generation, health, isTentative, user, usage };
     return { ...facts, source, version: JSON.stringify([facts, source?.metadata?.resourceVersion]) };
   };
   const verdicts = reconcilerState.admission?.verdicts ?? [];
@@ -139,6 +140,17 @@ function sourceOf({ deps, objects, times }: Context, { name }: TeamUser, revoked
   }
 }
 
+/** Whether the gateway has its own certificate of the user, and with it the subjects. */
+function admitsSubjects({ deps, objects: { identity, desired } }: Context, user: TeamUser | undefined): boolean {
+  if (desired.gateway === undefined || !user?.subjects?.length) return true;
+  const find = (secret: string) => deps.caches.secrets.store.get(`${identity.namespace}/${secret}`)?.data;
+  const own = find(gatewayUserSecretName(identity, user.name))?.["tls.crt"];
+  return (
+    own !== undefined &&
+    gatewaySecretsFor(identity, user.name).some((secret) => find(secret)?.[`user-${user.name}.crt`] === own)
+  );
+}
+
 function healthOf(context: Context, { user, problem }: Verdict, isInForce: boolean, usage?: UserUsage): Health {
   const { key, identity, desired } = context.objects;
   if (problem?.state === "stalled" && user !== undefined)
@@ -148,14 +160,16 @@ function healthOf(context: Context, { user, problem }: Verdict, isInForce: boole
     };
   if (problem !== undefined) return problem;
   if (!isInForce) {
-    const name = userSecretName(identity, user?.name ?? "");
+    const names = [userSecretName, gatewayUserSecretName].map((nameOf) => nameOf(identity, user?.name ?? ""));
     const { teamWriteFailures, issuerRequests } = context.reconcilerState;
-    const cause = teamWriteFailures.get(name)?.reason ?? issuerRequests.get(name)?.problem;
+    const [cause] = names.flatMap(
+      (name) => teamWriteFailures.get(name)?.reason ?? issuerRequests.get(name)?.problem ?? [],
+    );
     const message = cause === undefined ? `RheaCluster ${key} is adding the user` : `it has no certificate: ${cause}`;
     return { state: "waiting", reason: "Preparing", message };
   }
-  const noGateway = `RheaCluster ${key} has no gateway, which ServiceAccounts and the Go and Python clients need: its owner must set spec.gateway`;
-  if (desired.gateway === undefined && user?.serviceAccounts.length !== 0)
+  const noGateway = `RheaCluster ${key} has no gateway, which subjects, ServiceAccounts and the Go and Python clients need: its owner must set spec.gateway`;
+  if (desired.gateway === undefined && (user?.serviceAccounts.length !== 0 || user.subjects?.length))
     return { state: "stalled", reason: "NoGateway", message: noGateway };
   // It stays Ready, or Flux would hold back the release that deletes keys.
   if (usage?.isOverQuota === true) return { state: "ready", reason: "QuotaExceeded", message: describeExcess(usage) };

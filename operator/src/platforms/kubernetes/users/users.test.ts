@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { subjectId } from "@rhea/common";
 import { RevocationList } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import type { RheaUserSpec } from "../../../api/index.js";
@@ -28,7 +29,8 @@ describe("a RheaUser @slow", () => {
     const name = fixture.status(APP)?.userName ?? "";
     assert.match(name, /^app\.billing\.[0-9a-f]{8}$/);
     const grants = [...write("billing/").grants, read(".rheadata/billing/")];
-    assert.deepEqual(fixture.pd.users, [{ name, grants, quotaBytes: GI, sharedQuota }]);
+    const subjects = { ids: [subjectId({ kind: "User", name: "system:serviceaccount:billing:web" })] };
+    assert.deepEqual(fixture.pd.users, [{ name, grants, quotaBytes: GI, sharedQuota, subjects }]);
     assert.match(fixture.health(APP), /^Ready Ready/);
     const secret = fixture.secret("billing/app-rhea");
     assert.equal(secret["endpoints"], "https://demo-gateway.ns.svc");

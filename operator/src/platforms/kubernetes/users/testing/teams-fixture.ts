@@ -7,7 +7,14 @@ import { claimPrefix } from "@rhea/resources/data";
 import { createRandom } from "@rhea/testkit";
 import type { RheaClusterSpec, RheaUserSpec } from "../../../../api/index.js";
 import { describeCertificate } from "../../../../certificates/index.js";
-import { RESOURCES, keyOf, type KubeClient, type KubeObject, type Resource } from "../../../../kube/index.js";
+import {
+  RESOURCES,
+  keyOf,
+  type CertificateSigningRequest,
+  type KubeClient,
+  type KubeObject,
+  type Resource,
+} from "../../../../kube/index.js";
 import { Expectations } from "../../../../runtime/index.js";
 import { secretTexts } from "../../../../specs/index.js";
 import { CLUSTERS, type PlatformDeps } from "../../deps.js";
@@ -15,6 +22,7 @@ import { reconcileCluster } from "../../reconcile.js";
 import type { Fixture } from "../../testing/platform-fixture.js";
 import { makeServing, pdResponses } from "../../testing/reconcile-fixture.js";
 import { TeamDirectory } from "../directory.js";
+import { answerRequest } from "../person-signer.js";
 import type { PrefixStore } from "../prefix-claims.js";
 import { reconcileUser } from "../reconcile.js";
 import { USERS, type RheaUserObject } from "../team-user.js";
@@ -40,6 +48,7 @@ export function prefixStore(state: TeamsFixture["prefixes"]): PrefixStore {
     scan: ({ prefix }: { prefix: string }) => Promise.resolve(used.has(prefix.slice(0, -1)) ? [{}] : []),
     locks: () => [],
     sequences: () => [],
+    scanHistory: () => [],
   } as unknown as RheaClient;
   return { claim: (...request) => claimPrefix(client, ...request), close: () => Promise.resolve() };
 }
@@ -150,6 +159,17 @@ export class TeamsFixture {
       quiet = writes.length === 0 && updates === this.pd.updates ? quiet + 1 : 0;
       assert.ok(rounds < 200, `it still writes ${writes.join()}`);
     }
+  }
+
+  /** Has the operator answer a person's request for the RheaUser, and returns the request's status. */
+  async answer(key: string, request: CertificateSigningRequest): Promise<CertificateSigningRequest["status"]> {
+    let status: CertificateSigningRequest["status"];
+    const mergePatch = (_resource: unknown, _key: unknown, patch: CertificateSigningRequest) =>
+      Promise.resolve((status = { ...status, ...patch.status }));
+    const kube = { mergePatch } as unknown as KubeClient;
+    const object = this.users.store.get(key) ?? assert.fail(key);
+    await answerRequest({ ...this.#deps, kube, cachesOf: () => this.api.caches }, request, object);
+    return status;
   }
 
   status(key: string) {

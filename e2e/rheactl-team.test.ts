@@ -92,6 +92,7 @@ describe("rheactl with the rights of a RheaUser", function () {
       [next, '{"key":', /line 5: [^]*nothing was written/],
       [next, '{"sequence":"billing/ids","next":5}', /--no-sequences/],
       [many, "", /BATCH_TOO_LARGE/],
+      [{}, "", /the input has no keys/],
     ];
     for (const [values, more, message] of refused) assert.match((await ctl(team, line(values, more))).err, message);
     assert.match((await ctl(team, "import --atomic")).err, /give it a file, or add --yes/);
@@ -104,8 +105,13 @@ describe("rheactl with the rights of a RheaUser", function () {
       out: `${difference}would write ${summary}`,
       err: "",
     });
+    assert.match((await ctl(team, line(next))).err, /not confirmed/);
     assert.equal(await stored(), "1,1,1~");
-    assert.deepEqual(await ctl(team, line(next)), { code: 0, out: `${difference}wrote ${summary}`, err: "" });
+    assert.deepEqual(await ctl(team, `${line(next)} --yes`), {
+      code: 0,
+      out: `${difference}wrote ${summary}`,
+      err: "",
+    });
     assert.equal(await stored(), "2,3,1,1");
   });
 

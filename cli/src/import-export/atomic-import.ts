@@ -40,6 +40,10 @@ export class AtomicImport {
     this.#options = options;
   }
 
+  get isEmpty(): boolean {
+    return this.#records.size === 0;
+  }
+
   /** Throws INVALID_ARGUMENT for a sequence. */
   add(record: ImportRecord): void {
     if (record.kind === "sequence")

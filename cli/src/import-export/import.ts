@@ -143,7 +143,7 @@ async function importAtomically(
   const atomic = new AtomicImport({
     isIfAbsent: options.ifAbsent === true,
     isDryRun: options.dryRun === true,
-    isAsking: options.yes !== true && context.cli.isTerminal,
+    isAsking: options.yes !== true,
   });
   const reading = { isBase64: options.base64 === true, onCounters: () => Promise.resolve(0) };
   try {
@@ -162,6 +162,8 @@ async function importAtomically(
       "INVALID_ARGUMENT",
       `import: nothing was written, because ${report.failed} of the lines failed`,
     );
+  if (atomic.isEmpty)
+    throw new RheaError("INVALID_ARGUMENT", "import: nothing was written, because the input has no keys");
   await atomic.finish(context, await context.client());
 }
 

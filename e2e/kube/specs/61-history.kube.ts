@@ -95,7 +95,7 @@ describe("a team that undoes its mistakes", () => {
         JSON.stringify({ key: `${key}.${at}.yaml`, value: `replicas: ${count}` }),
       );
       writeFileSync(folder("next.jsonl"), rows.join("\n"));
-      return rheactl(["import", "--atomic", folder("next.jsonl")]);
+      return rheactl(["import", "--atomic", "--yes", folder("next.jsonl")]);
     };
     assert.match(await promote(9), /POLICY_VIOLATION.*\/replicas must be <= 5/);
     assert.match(await promote(5), /wrote 2 keys in one transaction/);

@@ -31,6 +31,8 @@ export interface RestorePlan extends CounterPlan {
   readonly sequenceCount: number;
   readonly hasLiveLocks: boolean;
   readonly keyspaces: readonly KeyspaceStep[];
+  /** Whether the cluster's users are the backup's, also if an interrupted run has already written them. */
+  readonly hasArchivedUsers?: boolean;
   /** The settings and users that will change. */
   readonly config: ClusterConfigInit;
   readonly warnings: readonly string[];
@@ -126,6 +128,8 @@ async function planFrom(
   const revocations = isSameCluster ? (newest.metadata ?? point.metadata)?.config.revocations : undefined;
   return {
     ...plan,
+    hasArchivedUsers:
+      (settings.config.users ?? (target.unfinished === undefined ? null : users))?.list?.[0] !== undefined,
     config: { ...settings.config, ...(revocations && { revocations }) },
     warnings: [...warnings, ...settings.warnings],
   };

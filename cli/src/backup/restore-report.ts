@@ -93,7 +93,7 @@ export function planText(plan: RestorePlan, preview: RestorePreview | undefined,
   const { settings, users } = settingsOf(plan);
   const hasKeys = request.scope.kind !== "keyspace";
   const hasCounters = request.scope.kind !== "key";
-  const hasAuth = users.length > 0 || keyspaces.some(({ load }) => load?.authTimeMs !== undefined);
+  const hasAuth = plan.hasArchivedUsers === true || keyspaces.some(({ load }) => load?.authTimeMs !== undefined);
   const sections: Record<string, readonly string[]> = {
     Restore: [`${scopeText(request.scope)}, into cluster ${target.info.clusterId}`],
     Point: [`${timeText(timeMs)} (${durationText(Math.max(0, nowMs - timeMs))} ago) of cluster ${clusterId}`, id],

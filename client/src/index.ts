@@ -106,7 +106,7 @@ export type {
   ReplacedKeyspace,
   ReplayPosition,
 } from "@rhea/proto";
-export type { KeyspaceAuthInit } from "@rhea/proto";
+export type { KeyspaceAuth, KeyspaceAuthInit, SubjectIds, SubjectIdsInit } from "@rhea/proto";
 export { keyspaceAt } from "@rhea/proto";
 export { peerRoleName, stepKindName, storeStateName } from "./admin/names.js";
 export type {

@@ -2,7 +2,8 @@
 import type { BootstrapRequest, RestoreRequest, RestoreScope } from "@rhea/backup";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { LIMITS, keyspaceNameProblem } from "@rhea/proto";
-import { decodeBase64, numberWithin, optionalNumber } from "../commands/context.js";
+import { decodeBase64 } from "../base64.js";
+import { numberWithin, optionalNumber } from "../commands/context.js";
 import type { RepositoryFlags } from "./repository-flags.js";
 
 export interface RestoreFlags extends RepositoryFlags {

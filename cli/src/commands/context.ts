@@ -127,11 +127,3 @@ export function optionalNumber(text: string | undefined, what: string): number |
 export function plainDigits(text: string): string {
   return text.trim() !== "" && Number.isSafeInteger(Number(text)) ? String(Number(text)) : text;
 }
-
-/** Decodes base64 strictly; padding is optional. Throws INVALID_ARGUMENT, which names `what`. */
-export function decodeBase64(text: string, what: string): Buffer {
-  const bytes = Buffer.from(text, "base64");
-  const canonical = bytes.toString("base64");
-  if (canonical === text || canonical.replace(/=+$/, "") === text.replace(/=+$/, "")) return bytes;
-  throw new RheaError("INVALID_ARGUMENT", `${what} is not base64`);
-}

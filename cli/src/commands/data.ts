@@ -5,7 +5,8 @@ import { buffer } from "node:stream/consumers";
 import { RheaError, decodeText, keyText, prefixEnd } from "@rhea/common";
 import type { Entry } from "@rhea/client";
 import { jsonBytes, renderRecord, write, writeLines } from "../output.js";
-import { decodeBase64, optionalNumber, printText, type CommandContext } from "./context.js";
+import { decodeBase64 } from "../base64.js";
+import { optionalNumber, printText, type CommandContext } from "./context.js";
 import { scanEntries } from "./scan-entries.js";
 import { durationMs } from "./duration.js";
 

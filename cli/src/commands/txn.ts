@@ -2,7 +2,8 @@
 import type { TransactionResult } from "@rhea/client";
 import { RheaError, keyText } from "@rhea/common";
 import { jsonBytes } from "../output.js";
-import { decodeBase64, printText, type CommandContext } from "./context.js";
+import { decodeBase64 } from "../base64.js";
+import { printText, type CommandContext } from "./context.js";
 import type { BytesOptions } from "./data.js";
 import { durationMs } from "./duration.js";
 

@@ -5,7 +5,7 @@
 import { RheaError, fromLatin1, type KeyRange } from "@rhea/common";
 import type { RheaClient } from "@rhea/client";
 import { MAX_RAISED_REVISION, clockRevision, defaultMargins, standbyCallsOf } from "@rhea/proto";
-import { decodeBase64 } from "../commands/context.js";
+import { decodeBase64 } from "../base64.js";
 
 /** Exports and imports work while PD is down, so they wait only briefly for it. */
 const PD_TIMEOUT_MS = 2_000;

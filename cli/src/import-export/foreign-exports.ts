@@ -3,7 +3,7 @@
  * our own format, but hold base64.
  */
 import { RheaError } from "@rhea/common";
-import { decodeBase64 } from "../commands/context.js";
+import { decodeBase64 } from "../base64.js";
 import { MAX_LINE_BYTES, type Line } from "./lines.js";
 import { depthOf, quoteName, type Fields } from "./record.js";
 

@@ -1,7 +1,7 @@
 /** Parses and checks one line of an import. */
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
-import { decodeBase64 } from "../commands/context.js";
+import { decodeBase64 } from "../base64.js";
 import { parseCounters, type ExportedCounters } from "./counters.js";
 
 export type ImportRecord =

@@ -8,7 +8,6 @@ import { HISTORY } from "../../format/keys.js";
 import type { HistoryClock } from "../../format/region-record.js";
 import { decodeEnvelope, encodeEnvelope, expiryOf, revisionOf, valueIn } from "../../format/value-envelope.js";
 import type { KvEngine } from "../../kv/engine.js";
-import type { Row } from "../apply/write-revision.js";
 import { isSettled } from "./clock.js";
 import { limitsOf, trim, type CurrentValue, type Retention } from "./versions.js";
 
@@ -16,6 +15,12 @@ export type Rows = Pick<KvEngine, "get">;
 
 /** Reused, because allocating it costs more than the rest of a write's index. */
 const USED_SLOTS = new Uint8Array(128);
+
+/** An engine key and its new envelope; undefined deletes it. */
+interface Row {
+  readonly key: string;
+  readonly envelope: Buffer | undefined;
+}
 
 /** Throws CORRUPTION. */
 export function verifiedRow(rows: Rows, engineKey: string): Buffer | undefined {

@@ -25,12 +25,13 @@ describe("rhea --ephemeral", function () {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
     writeFileSync(join(folder, name), text, { mode: 0o755 });
   }
-  /** Runs a line in the test's folder. RHEA_PD stands for a developer's setting, which must not reach the command. */
+  /** Runs a line in the test's folder. The RHEA_ variables are a developer's, and must not reach the command. */
   function shell(line: string) {
     const env = {
       PATH: `${join(folder, "bin")}:${process.env["PATH"] ?? ""}`,
       TMPDIR: join(folder, "tmp"),
       RHEA_PD: "127.0.0.1:1",
+      RHEA_USER: "deploy.billing",
     };
     const child = spawn("bash", ["-c", `exec 2>&1; umask 022; ${line}`], { cwd: folder, env });
     const code = once(child, "close").then(([exitCode]) => exitCode as number | null);
@@ -96,9 +97,10 @@ describe("rhea --ephemeral", function () {
     assert.equal(await call("reader", "PUT", "billing/a"), 403);
     assert.equal(await call("app", "GET", "shipping/rate"), 403);
     const withToken = async (name: string) => {
-      const login = `cd "${join(credentialsDir, "..", `${name}.billing.token`)}"`;
-      const flags = "--gateway-url $(cat endpoints) --ca-file ca.crt --token-file token";
-      const run = shell(`${login} && rheactl ${flags} put billing/a 1`);
+      const own = join(credentialsDir, "..", `${name}.billing`);
+      const endpoints = readFileSync(join(own, "endpoints"), "utf8");
+      const variables = `RHEA_CREDENTIALS_DIR="${own}" RHEA_TOKEN_FILE="${own}.token/token" RHEA_ENDPOINTS=${endpoints}`;
+      const run = shell(`env -u RHEA_USER ${variables} rheactl put billing/a 1`);
       return [await run.code, run.output()] as const;
     };
     assert.deepEqual(await withToken("app"), [0, ""]);

@@ -25,6 +25,18 @@ describe("cluster file", () => {
     assert.deepEqual([pd, stores, clusterId], [["127.0.0.1:7400"], ["127.0.0.1:7410"], 7]);
   });
 
+  it("gives way neither to a saved login nor to RHEA_USER", () => {
+    mkdirSync(at("config", "rhea"), { recursive: true });
+    const url = "https://kv.example.com";
+    writeFileSync(at("config", "rhea", "login.json"), JSON.stringify({ url, issuer: url, user: "a.b" }));
+    const env = { XDG_CONFIG_HOME: at("config"), RHEA_USER: "c.d" };
+    assert.equal(search({ env }).gateway?.user, "c.d");
+    assert.throws(() => search({ env: { ...env, RHEA_PD: "127.0.0.1:1" } }), /RHEA_USER needs a login/);
+    place(at("work"), '{"clusterId": 7, "pd": ["127.0.0.1:7400"]}');
+    assert.throws(() => search({ env }), /RHEA_USER needs a login/);
+    assert.equal(search({ env: { XDG_CONFIG_HOME: at("config") } }).clusterId, 7);
+  });
+
   it("is found in the project from anywhere", () => {
     place(at("project"), '{"clusterId": 8, "pd": ["127.0.0.1:1"]}');
     assert.equal(search().clusterId, 8);

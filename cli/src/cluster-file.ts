@@ -4,7 +4,15 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { RheaError, credentialsDirOf, decodeText, pdEndpointsOf, tlsFiles, type TlsFiles } from "@rhea/common";
+import {
+  RheaError,
+  credentialsDirOf,
+  decodeText,
+  pdEndpointsOf,
+  tlsFiles,
+  tokenLoginOf,
+  type TlsFiles,
+} from "@rhea/common";
 import { expandHome, readTextFile } from "@rhea/common/env-node";
 import { POD_CREDENTIALS } from "@rhea/common/kubernetes";
 import type { Target } from "./environment.js";
@@ -244,6 +252,12 @@ export function findCluster(search: ClusterSearch): FoundCluster {
   const named = fromGatewayFlags(search);
   const explicit = named === undefined ? explicitTls(search) : {};
   const hasTls = explicit.tls !== undefined;
-  const found = named ?? fromFlags(search, hasTls) ?? fromVariables(search) ?? fromDirectories(search, hasTls);
+  const chosen = named ?? fromFlags(search, hasTls);
+  const found = chosen ?? fromVariables(search) ?? fromDirectories(search, hasTls);
+  if ((chosen ?? found.gateway) === undefined && tokenLoginOf(search.env).user !== undefined)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `RHEA_USER needs a login, and ${found.source} has none: unset it, or set RHEA_TOKEN_FILE`,
+    );
   return { ...found, clusterId: search.clusterId ?? found.clusterId, ...explicit };
 }

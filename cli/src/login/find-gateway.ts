@@ -53,7 +53,9 @@ export function savedGateway(search: GatewaySearch, url?: string): GatewayOption
  */
 export function namedGateway(search: GatewaySearch): GatewayOptions | undefined {
   const { url: listed, user, tokenFile } = tokenLoginOf(search.env);
-  if ((search.gatewayUrl ?? search.tokenFile ?? search.user ?? tokenFile ?? user) === undefined) return undefined;
+  // RHEA_USER alone must not put the saved login before a cluster that another variable or a folder names.
+  const named = search.gatewayUrl ?? search.tokenFile ?? search.user ?? tokenFile ?? (listed && user);
+  if (named === undefined) return undefined;
   const [given, url] = [givenCredentials(search), search.gatewayUrl ?? listed];
   const hasCredentials = (given.tokenFile ?? given.certFile ?? given.keyFile) !== undefined;
   const found = (hasCredentials ? undefined : savedGateway(search, url)) ?? (url && { ...given, url });

@@ -1,4 +1,5 @@
 /** `rheactl login` and `rheactl logout`. */
+import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
@@ -101,6 +102,10 @@ export async function login(context: CommandContext, url: string, flags: Flags, 
 }
 
 export async function logout(context: CommandContext): Promise<void> {
-  await removeLogin(requireFolder(context));
+  const folder = requireFolder(context);
+  if (existsSync(folder)) {
+    using _lock = await lockLogin(folder);
+    await removeLogin(folder);
+  }
   await printText(context, { loggedOut: true }, "logged out\n");
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { folderPerSuite } from "@rhea/testkit";
-import { withCredentialsDir } from "./credentials-dir.js";
+import { gatewayInVariables, withCredentialsDir } from "./credentials-dir.js";
 
 describe("credentialsDir", () => {
   const folder = folderPerSuite();
@@ -18,6 +18,11 @@ describe("credentialsDir", () => {
     assert.deepEqual(withCredentialsDir({ credentialsDir }, {}), { ...common, pd: ["pd:1"], stores: ["store:2"] });
     const unused = { RHEA_CREDENTIALS_DIR: "", RHEA_ENDPOINTS: "" };
     assert.deepEqual(withCredentialsDir({ credentialsDir, pd: ["other:3"] }, unused), { ...common, pd: ["other:3"] });
+  });
+
+  it("does not pass for the user in RHEA_USER", () => {
+    const env = { RHEA_CREDENTIALS_DIR: folder("."), RHEA_USER: "reader.billing" };
+    assert.throws(() => gatewayInVariables({}, env), /RHEA_USER needs RHEA_TOKEN_FILE/);
   });
 
   it("defaults to RHEA_CREDENTIALS_DIR, whose addresses RHEA_ENDPOINTS replaces", () => {

@@ -40,7 +40,9 @@ export function withCredentialsDir<T extends Options>(given: T, env: NodeJS.Proc
 export function gatewayInVariables(given: Options, env: NodeJS.ProcessEnv): GatewayOptions | undefined {
   if ((given.pd ?? given.stores ?? given.tls ?? given.credentialsDir) !== undefined) return undefined;
   const { url, user, tokenFile } = tokenLoginOf(env);
-  if (tokenFile === undefined) return undefined;
+  if ((tokenFile ?? user) === undefined) return undefined;
+  if (tokenFile === undefined)
+    throw new RheaError("INVALID_CONFIG", "RHEA_USER needs RHEA_TOKEN_FILE, because a certificate has its own user");
   if (url === undefined)
     throw new RheaError("INVALID_CONFIG", "RHEA_TOKEN_FILE needs a gateway: add its URL to RHEA_ENDPOINTS");
   const caFile = resolve(credentialsDirOf(env) ?? POD_CREDENTIALS, "ca.crt");

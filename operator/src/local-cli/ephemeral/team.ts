@@ -111,8 +111,10 @@ export function admitTeam(given: readonly Manifest[], namespace: string | undefi
   };
 }
 
-/** A cluster that shares no prefix, so that a grant is admitted only if every cluster would admit it. It
- * has every issuer that a subject names. */
+/**
+ * A cluster that shares no prefix, so that a grant is admitted only if every cluster would admit it. It has every
+ * issuer that a subject names.
+ */
 function assumedSpec(users: readonly Of<RheaUser>[]): RheaClusterSpec {
   const maxQuota = users
     .flatMap(({ value }) => value.spec.quota ?? [])

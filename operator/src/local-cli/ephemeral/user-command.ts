@@ -3,8 +3,8 @@ import { constants } from "node:os";
 import { RheaError, systemErrorCode } from "@rhea/common";
 import { GRACE_MS, Job, USER_SIGNALS, onSignals } from "@rhea/common/env-node";
 
-/** They would point `rheactl` at another cluster, or give it another certificate. */
-const RIVAL_VARIABLES = /^RHEA_(PD|CLUSTER_FILE|CLUSTER_ID|CA_FILE|CERT_FILE|KEY_FILE)$/;
+/** They would point `rheactl` at another cluster, or give it other credentials. */
+const RIVAL_VARIABLES = /^RHEA_(PD|CLUSTER_FILE|CLUSTER_ID|CA_FILE|CERT_FILE|KEY_FILE|USER|TOKEN_FILE)$/;
 
 interface CommandOptions {
   readonly variables: Readonly<Record<string, string>>;

@@ -35,6 +35,7 @@ const PIPELINE: Subject = { issuer: "ci", claims: { repository: JOB.repository, 
 const SUBJECTS: Record<string, Subject[]> = {
   [fullName(READER)]: [
     { issuer: "company", group: "billing" },
+    { issuer: "company", claims: { groups: "billing" } },
     { kind: "User", name: "dev@example.com" },
     // None of these may match anybody.
     { issuer: "ci" },

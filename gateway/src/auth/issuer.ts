@@ -98,10 +98,10 @@ export class Issuer {
     const groups = listed.filter((group) => typeof group === "string");
     // Otherwise a person who has left a group would keep its access for the token's whole life.
     const isRecent = Date.now() / 1_000 - (payload.iat ?? 0) < (groupsMaxAgeSeconds ?? GROUPS_MAX_AGE_SECONDS);
-    return {
-      identity: { issuer, name, groups: isRecent ? groups : [], claims },
-      hasStaleGroups: !isRecent && groups.length > 0,
-    };
+    if (isRecent || groupsClaim === undefined)
+      return { identity: { issuer, name, groups, claims }, hasStaleGroups: false };
+    const identity = { issuer, name, groups: [], claims: { ...claims, [groupsClaim]: undefined } };
+    return { identity, hasStaleGroups: groups.length > 0 };
   }
 }
 

@@ -26,7 +26,9 @@ export function addUpgrades(server: Server, { exchanges, connections, audit }: D
 
   const relay = async (request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> => {
     const login = await exchanges.authenticator.authenticate(request);
-    connections.markAuthenticated(request.socket, login.user);
+    const { remoteAddress = "", remotePort } = request.socket;
+    for (const address of [remoteAddress, remoteAddress.replace(TUNNELLED, "")])
+      connections.markAuthenticated({ remoteAddress: address, remotePort }, login.user);
     if (addresses.isEmpty) await addresses.refresh(login);
     if (exchanges.phase === "stopping") throw shuttingDown();
     native.handleUpgrade(request, socket, head, (ws) => new Relay(ws, { exchanges, addresses, request, login }));

@@ -1467,10 +1467,10 @@ spec:
                 description: NetworkPolicySpec controls network access to the pods.
                 properties:
                   apiServerCIDRs:
-                    description: With clientNamespaceSelector, the addresses from
-                      which the API server's proxy reaches the gateway's pods, for
-                      kubectl rhea --user. Agents in kube-system, such as Konnectivity's,
-                      need none.
+                    description: The addresses from which the API server's proxy reaches
+                      the gateway's pods, for kubectl rhea --user. Agents in kube-system,
+                      such as Konnectivity's, need none. If unset, every address may,
+                      unless clientNamespaceSelector is set.
                     items:
                       maxLength: 43
                       pattern: ^[0-9a-fA-F:.]+/[0-9]{1,3}$
@@ -5788,4 +5788,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: c093356e88563269c3b6df6bbc8082ea19f62b6cdc7fb634c1a1f776631c3cd6
+# checksum: 4b71092188ad83ce6b33823c4ed8f4af73d1d6de6126c4139b600db8d916888b

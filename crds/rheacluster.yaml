@@ -1362,7 +1362,7 @@ spec:
                       type: object
                       properties: *namespace-selector
                     apiServerCIDRs:
-                      description: With clientNamespaceSelector, the addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none.
+                      description: The addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none. If unset, every address may, unless clientNamespaceSelector is set.
                       type: array
                       x-kubernetes-list-type: atomic
                       maxItems: 32

@@ -31,7 +31,7 @@ export { jsonLine } from "./json-line.js";
 export { SAME_ROLE, callerOf, callerUri, refusalOf, requireOwnName, whyRefused } from "./caller.js";
 export type { Caller } from "./caller.js";
 export { GATEWAY_URI, MAX_IDENTITY_BYTES, PERSON_ROLE, authorOf, isAuthor, matchesSubject } from "./logins.js";
-export { personOf, personUri, serviceAccountSubject, subjectId, subjectProblem } from "./logins.js";
+export { APPLIER_NAME_START, personOf, personUri, serviceAccountSubject, subjectId, subjectProblem } from "./logins.js";
 export type { GatewayOptions } from "./gateway-options.js";
 export type { Identity, Subject } from "./logins.js";
 export { Closers, withClosers } from "./closers.js";

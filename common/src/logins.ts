@@ -32,8 +32,10 @@ export const MAX_IDENTITY_BYTES = 256;
 const PERSON_URI = "rhea-login://person?";
 /** The gateway refuses a certificate with an extension of over 1,024 bytes. */
 const MAX_PERSON_URI_BYTES = 700;
+/** Begins the author of a change from git. A user's own `applier` must begin with it too. */
+export const APPLIER_NAME_START = "RheaData ";
 /** The first words of the authors that are no login. */
-const RESERVED_AUTHOR = /^(?:RheaData|restore)$/i;
+const RESERVED_AUTHOR = new RegExp(`^(?:${APPLIER_NAME_START.trim()}|restore)$`, "i");
 
 /** Why the subject matches nobody; undefined if it is valid. */
 export function subjectProblem({ kind, name, issuer, user, group, claims }: Subject): string | undefined {

@@ -55,8 +55,10 @@ export function narrowSpec(before: RheaClusterSpec, after: RheaClusterSpec): Rhe
   const { allowedNamespaces: allowed = [] } = after.etcd ?? before.etcd ?? {};
   const allowedNamespaces = before.etcd?.allowedNamespaces?.filter((namespace) => allowed.includes(namespace));
   const { revokeAdminCertificatesBefore } = after.tls ?? {};
-  const { issuers: kept } = after.gateway ?? before.gateway ?? {};
-  const issuers = commonItems(before.gateway?.issuers, kept);
+  const { issuers: kept = [] } = after.gateway ?? before.gateway ?? {};
+  const issuers = before.gateway?.issuers?.filter(({ name, url, audience }) =>
+    kept.some((other) => other.name === name && other.url === url && other.audience === audience),
+  );
   return {
     ...before,
     ...(issuers && { gateway: { ...before.gateway, issuers } }),

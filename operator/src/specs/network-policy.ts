@@ -147,7 +147,7 @@ export function buildBackupNetworkPolicy(
 function proxyRules(desired: DesiredCluster): IngressRule[] {
   const { clientNamespaceLabels, apiServerCidrs = [] } = desired.networkPolicy;
   if (proxyGroupsOf(desired).length === 0) return [];
-  if (clientNamespaceLabels === undefined) return [admitAll([PORTS.gateway])];
+  if (clientNamespaceLabels === undefined && apiServerCidrs.length === 0) return [admitAll([PORTS.gateway])];
   const from = [
     namespaces({ [NAMESPACE_NAME]: "kube-system" }),
     ...apiServerCidrs.map((cidr) => ({ ipBlock: { cidr } })),

@@ -3,17 +3,9 @@
  * only for display and advice, a damaged record counts as no owner.
  */
 import type { RheaClient } from "@rhea/client";
-import { RheaError } from "@rhea/common";
+import { APPLIER_NAME_START, RheaError } from "@rhea/common";
 import { RECORD_PREFIX, inventoryKey } from "@rhea/proto";
-import {
-  APPLIER_NAME_START,
-  claimPath,
-  decodeClaims,
-  decodeInventory,
-  type Claim,
-  type DataRef,
-  type Inventory,
-} from "./records.js";
+import { claimPath, decodeClaims, decodeInventory, type Claim, type DataRef, type Inventory } from "./records.js";
 import type { DataStore } from "./store.js";
 
 /** The caller has no grant for the record, its key would be too long, or something else was written there. */

@@ -13,9 +13,6 @@ import { RECORD_PREFIX } from "@rhea/proto";
 /** Any other manager may take over an object from this one. The text is stored in records, so it must not change. */
 export const CLI_MANAGER = "rheactl";
 
-/** How history's name for the author of a RheaData's writes begins. */
-export const APPLIER_NAME_START = "RheaData ";
-
 /** Identifies a RheaData within a store. */
 export interface DataRef {
   readonly name: string;

@@ -5,14 +5,14 @@
  * the change itself, and the commit of a new plan. So whichever step fails, a manager is left to finish or undo it. An
  * object writes its keys in the last step and a deleted object in the first, so that history records both.
  */
-import { RheaError, bytesText, type Rng } from "@rhea/common";
+import { APPLIER_NAME_START, RheaError, bytesText, type Rng } from "@rhea/common";
 import { areBasicRules } from "@rhea/common/value-rules";
 import { FULL_RULES_LEVEL, asksForNothing, inventoryKey } from "@rhea/proto";
 import { managerIn } from "./owners.js";
 import { keysInvolved, planData, policyIntent } from "./plan.js";
 import type { Applier, DataPlan, DesiredData, PlanInput } from "./plan.js";
 import { NO_POLICY, describePolicyChanges, type Policy } from "./policy.js";
-import { APPLIER_NAME_START, decodeInventory } from "./records.js";
+import { decodeInventory } from "./records.js";
 import { refusal, type Refusal } from "./refusal.js";
 import { RuleChecker } from "./rule-checker.js";
 import type { DataStore, Transaction } from "./store.js";

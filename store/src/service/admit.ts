@@ -1,5 +1,5 @@
 /** Validates and authorizes a client's handshake, commands and reads before they reach a region. */
-import { RheaError, errorToWire, traceAt, type Caller, type ErrorDetails } from "@rhea/common";
+import { APPLIER_NAME_START, RheaError, errorToWire, traceAt, type Caller, type ErrorDetails } from "@rhea/common";
 import {
   Command,
   CommandKind,
@@ -35,7 +35,7 @@ import { isLimitedByQuota } from "./quotas.js";
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
 const APPLIER_TEXT = /^[ -~]{1,400}$/;
 /** It begins the author's name, which must not pass for a person's. */
-const USERS_APPLIER_TEXT = /^RheaData [^()]+$/;
+const USERS_APPLIER_TEXT = new RegExp(`^${APPLIER_NAME_START}[^()]+$`);
 
 /**
  * The store's hello; with an error where the client is refused. It must need no grants, because other stores read its

@@ -609,7 +609,7 @@ export interface NetworkPolicySpec {
   readonly clientNamespaceSelector?: NamespaceSelector;
   /** NamespaceSelector selects the namespaces that may read metrics and status pages. If unset, every address may. */
   readonly metricsNamespaceSelector?: NamespaceSelector;
-  /** With clientNamespaceSelector, the addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none. */
+  /** The addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none. If unset, every address may, unless clientNamespaceSelector is set. */
   readonly apiServerCIDRs?: readonly string[];
   /** What backup and restore pods may reach besides the cluster and DNS. If unset, any address if they use S3 or a podTemplate, and otherwise none. */
   readonly backupEgress?: readonly EgressRule[];
@@ -4327,7 +4327,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "apiServerCIDRs": {
-              "description": "With clientNamespaceSelector, the addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none.",
+              "description": "The addresses from which the API server's proxy reaches the gateway's pods, for kubectl rhea --user. Agents in kube-system, such as Konnectivity's, need none. If unset, every address may, unless clientNamespaceSelector is set.",
               "type": "array",
               "x-kubernetes-list-type": "atomic",
               "maxItems": 32,

@@ -72,13 +72,11 @@ async function decide(
     report?.generation !== object.metadata?.generation
   )
     return undefined;
-  const { user, health } = report ?? {};
+  const user = report?.user;
   const subjects = user?.subjects ?? [];
   const sender: Identity = { name: spec.username ?? "", groups: spec.groups ?? [] };
-  if (user === undefined || !subjects.some((subject) => matchesSubject(subject, sender))) {
-    const cause = health?.state === "ready" ? "" : `; it is ${health?.reason ?? ""}: ${health?.message ?? ""}`;
-    return { denial: `RheaUser ${namespace}/${name} has no subject in force for ${sender.name}${cause}` };
-  }
+  if (user === undefined || !subjects.some((subject) => matchesSubject(subject, sender)))
+    return { denial: `RheaUser ${namespace}/${name} has no subject in force for ${sender.name}: see its status` };
   const groups = sender.groups.filter((group) => subjects.some((one) => one.kind === "Group" && one.name === group));
   const secondUri = personUri({ name: sender.name, groups });
   if (secondUri === undefined) return { denial: "the user's name is too long for a certificate" };

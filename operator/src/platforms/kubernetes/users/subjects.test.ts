@@ -84,6 +84,25 @@ describe("a RheaUser's subjects @slow", () => {
     assertSubjects(fixture, [ALICE]);
   });
 
+  it("keep those of an issuer whose edit is only previewed", async () => {
+    const fixture = await withSubjects([JOB]);
+    fixture.editCluster({ spec: { mode: "Plan", gateway: { issuers: [{ ...issuers[0], clientId: "other" }] } } });
+    await fixture.settle();
+    assertSubjects(fixture, [JOB]);
+  });
+
+  it("are not needed for history to name a ServiceAccount", async () => {
+    const serviceAccounts = [{ namespace: "ops", name: "web" }];
+    const grants = [{ prefix: "ops/", access: "write" as const }];
+    const fixture = await startTeams({ users: [{ name: "ops", grants, serviceAccounts }] });
+    fixture.apply(APP, { serviceAccounts: [{ name: "web" }] });
+    await fixture.settle();
+    for (const name of ["ops", fixture.status(APP)?.userName])
+      assert.ok(
+        new X509Certificate(gatewayFiles(fixture)[`user-${name}.crt`] ?? "").subjectAltName?.includes(GATEWAY_URI),
+      );
+  });
+
   it("get a certificate for 15 minutes, which names only whom the API server has seen", async () => {
     const fixture = await withSubjects([DEVELOPERS]);
     const status = await login(fixture, "bob", ["developers", "others"]);

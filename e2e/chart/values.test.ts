@@ -208,7 +208,13 @@ describe("the chart (needs helm)", function () {
     const bound = objects.filter(({ kind }) => kind === "ClusterRoleBinding").map(({ roleRef }) => roleRef?.name);
     const roles = objects.filter(({ kind, metadata }) => kind === "ClusterRole" && bound.includes(metadata.name));
     const groups = new Set(roles.flatMap(({ rules = [] }) => rules.flatMap(({ apiGroups }) => apiGroups)));
-    assert.deepEqual([...groups].sort(), ["", "authentication.k8s.io", "rbac.authorization.k8s.io", "storage.k8s.io"]);
+    assert.deepEqual([...groups].sort(), [
+      "",
+      "authentication.k8s.io",
+      "certificates.k8s.io",
+      "rbac.authorization.k8s.io",
+      "storage.k8s.io",
+    ]);
     const name = ofKind(objects, "RoleBinding").find(({ metadata }) => metadata.namespace === "tenant")?.metadata.name;
     assert.deepEqual(podOf(objects).containers[0].env.at(-1), { name: "RHEA_ROLE_BINDING", value: name });
     assert.ok(ofKind(objects, "ClusterRole").some(({ metadata }) => metadata.name === `${name}-finalizers`));

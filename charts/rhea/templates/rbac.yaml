@@ -50,7 +50,8 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: {{ include "rhea.clusterWideName" . }}-token-review
-{{- if .Values.rbac.loginGroups }}
+{{- $loginGroups := hasKey .Values.rbac "loginGroups" | ternary .Values.rbac.loginGroups (list "system:authenticated") }}
+{{- if $loginGroups }}
 ---
 # For kubectl rhea --user. A request gives nothing unless a RheaUser lists its sender.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -73,7 +74,7 @@ roleRef:
   kind: ClusterRole
   name: {{ include "rhea.clusterWideName" . }}-login
 subjects:
-  {{- range .Values.rbac.loginGroups }}
+  {{- range $loginGroups }}
   - apiGroup: rbac.authorization.k8s.io
     kind: Group
     name: {{ quote . }}

@@ -5788,4 +5788,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 4b71092188ad83ce6b33823c4ed8f4af73d1d6de6126c4139b600db8d916888b
+# checksum: 66ab2ccaa5e2bd89a8f196257864ddcd2b72ea2e7464d8b60d210e2f569def9e

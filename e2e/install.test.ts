@@ -97,7 +97,7 @@ describe("the package rhea serves a put when it is installed from", function () 
     });
     try {
       const [, dataDir = ""] = await rhea.says(/settings are in (\S+)[^]*THROWAWAY cluster/, 120_000);
-      exec(folder, `${bin}/rheactl`, "--pd", pd, "put", "a", "2");
+      exec(folder, `${bin}/rheactl`, "put", "a", "2");
       assert.equal(exec(folder, `${bin}/rheactl`, "--pd", pd, "get", "a").trim(), "2");
       await rhea.stop("SIGINT");
       assert.deepEqual(

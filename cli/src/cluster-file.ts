@@ -2,7 +2,7 @@
  * Finds the cluster: by flag, by variable, or by a cluster.json (that of a mounted Secret, or what `npm start` leaves
  * in its data directory).
  */
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import {
   RheaError,
@@ -67,7 +67,7 @@ function readClusterFile(path: string): FoundCluster | undefined {
 /** In a copied data directory, cluster.json still points to the original, which must not get the copy's commands. */
 function refuseCopy({ dataDir }: ClusterFile, path: string): void {
   const original = typeof dataDir === "string" ? directoryAt(dataDir) : undefined;
-  if (original === undefined || original === directoryAt(dirname(path))) return;
+  if (original === undefined || original === directoryAt(dirname(realpathSync(path)))) return;
   throw new RheaError(
     "INVALID_CONFIG",
     `${path} is a copy and points to the cluster in ${String(dataDir)}: start the cluster here with ${START_COMMAND}, or pass --pd or --cluster-file`,

@@ -7,12 +7,13 @@ import { parseOptions, type Installation, type Options } from "./command.js";
 import { confirm } from "./confirm.js";
 import { runEphemeral } from "./ephemeral/run.js";
 import { runCluster } from "./run.js";
-import { runThrowaway } from "./throwaway.js";
+import { removeDeadLink, runThrowaway } from "./throwaway.js";
 
 /** The main function of `rhea` and `npm start`. */
 export async function runLocalCli(context: MainContext, installation: Installation): Promise<void> {
   const options = parseOptions(context.argv, installation);
   if (options === undefined) return;
+  if (options.dataDir === installation.defaultDataDir) removeDeadLink(options.dataDir);
   if (options.status === true) return showStatus(options, installation);
   if (options.stop === true) return stop(options, installation);
   if (options.reset === true) return reset(options, installation);

@@ -20,5 +20,5 @@ export { TlsSource, certificateExpiries } from "./tls/tls-source.js";
 export { setReadableHighWaterMark } from "./internals/node-streams.js";
 export { FRAME, MAX_FRAME_BYTES, NATIVE_PATH, USER_HEADER, decodeFrame, encodeFrame } from "./relay/frames.js";
 export { gatewayNet } from "./relay/gateway-net.js";
-export { gatewayAddress } from "./relay/gateway-socket.js";
+export { gatewayAddress } from "./relay/gateway-address.js";
 export { TUNNEL_MESSAGE_BYTES, TUNNEL_PATH } from "./relay/frames.js";

@@ -3,7 +3,7 @@ import { RheaError, type Net, type RpcChannel, type RpcMethod } from "@rhea/comm
 import type { GatewayOptions, RpcStream, StreamListener } from "@rhea/common";
 import { FRAME, encodeFrame } from "./frames.js";
 import { GatewayConnection } from "./gateway-connection.js";
-import { gatewayAddress } from "./gateway-socket.js";
+import { gatewayAddress } from "./gateway-address.js";
 
 /** Above this many queued bytes, `send` returns false. */
 const HIGH_WATER_BYTES = 4 << 20;

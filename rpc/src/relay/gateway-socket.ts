@@ -5,29 +5,13 @@ import { isIP, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { connect, type ConnectionOptions } from "node:tls";
-import { RheaError, decodePem, decodeText, isLoopbackAddress, type GatewayOptions } from "@rhea/common";
+import { RheaError, decodePem, decodeText, type GatewayOptions } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
 import type { WebSocket } from "ws";
 import { checkServerIdentity } from "../tls/server-identity.js";
 import { MAX_FRAME_BYTES, NATIVE_PATH, TUNNEL_MESSAGE_BYTES, USER_HEADER } from "./frames.js";
 
 const HANDSHAKE_TIMEOUT_MS = 15_000;
-
-/** Returns the gateway's `host:port`. Throws INVALID_ARGUMENT. */
-export function gatewayAddress({ url, user, tokenFile, certFile, keyFile }: GatewayOptions): string {
-  const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `the gateway ${JSON.stringify(url)}: ${why}`);
-  const parsed = URL.parse(url);
-  if (parsed === null || !/^https?:$/.test(parsed.protocol) || parsed.username + parsed.search + parsed.hash !== "")
-    throw refuse("expected a URL such as https://kv.example.com");
-  const isPlainText = parsed.protocol === "http:";
-  const address = `${parsed.hostname}:${parsed.port || (isPlainText ? 80 : 443)}`;
-  if (isPlainText && !isLoopbackAddress(address)) throw refuse("use https for a gateway on another machine");
-  if ((certFile === undefined) !== (keyFile === undefined)) throw refuse("give a certificate together with its key");
-  if (certFile !== undefined && tokenFile !== undefined) throw refuse("give a token or a certificate, not both");
-  if (user !== undefined && !/^[a-z\d.-]+$/.test(user))
-    throw refuse(`${JSON.stringify(user)} is no user's name: that of a RheaUser is NAME.NAMESPACE`);
-  return address;
-}
 
 function read(file: string): Buffer {
   try {

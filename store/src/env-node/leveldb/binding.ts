@@ -4,7 +4,7 @@
  */
 import { execFile } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
-import { createRequire } from "node:module";
+import Module from "node:module"; // a named import of createRequire would collide with the usual banner of an ES bundle
 import { devNull } from "node:os";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -52,7 +52,7 @@ async function installIfMissing(): Promise<string> {
   const url: string = import.meta.url;
   const installer = INSTALLERS.map((path) => URL.parse(path, url)).find((each) => each !== null && existsSync(each));
   if (installer === undefined || installer === null) return "";
-  const cwd = dirname(createRequire(installer).resolve("classic-level"));
+  const cwd = dirname(Module.createRequire(installer).resolve("classic-level"));
   if (globSync(`prebuilds/${process.platform}-${process.arch}/rhea-*.node`, { cwd }).length > 0) return "";
   const env = { ...process.env, NODE_OPTIONS: "" }; // it may preload the application's modules
   const installing = promisify(execFile)(process.execPath, [fileURLToPath(installer), "--required"], { env });

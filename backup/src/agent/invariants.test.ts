@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { InvariantError, encodeRowBlock, type RowChange } from "@rhea/common";
+import { versionRowKey } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
-import type { Cut } from "../cut/cut.js";
+import type { Cut, CutRegion } from "../cut/cut.js";
 import { memoryScratch } from "../restore/scratch.js";
 import { SiteAgent } from "../standby/site-agent.js";
 import { archiveFixture } from "../testing/archive-fixture.js";
 import { archivedRows } from "../testing/model-cluster.js";
-import { checkContinuity } from "./invariants.js";
+import { checkContinuity, checkedBlocks } from "./invariants.js";
 
 const put = (key: string): RowChange => ({ kind: "put", key, value: Buffer.from("v"), expiresAtMs: Infinity });
 
@@ -29,6 +30,14 @@ const withRanges =
   });
 
 describe("the invariants of a backup", () => {
+  it("take the versions of a key whose region ends right after it", async () => {
+    async function* blocks() {
+      yield { bytes: encodeRowBlock([put(versionRowKey("a", 0))]), rowCount: 1 };
+    }
+    const region = { regionId: 1, start: "a", end: "a\0" } as CutRegion;
+    assert.equal((await Array.fromAsync(checkedBlocks(blocks(), region, { isFullCopy: true }))).length, 1);
+  });
+
   const violations: [string, "base" | "increment", (cut: Cut) => Cut, RegExp][] = [
     ["rows out of order", "base", sending([[put("db"), put("da")]]), /row "da" after "db" in a full copy for region 0/],
     ["a row in two blocks", "base", sending([[put("da")], [put("da")]]), /row "da" after "da"/],

@@ -2,7 +2,8 @@
  * What a restore relies on, checked before it is stored. Each check throws InvariantError, which stops the backup.
  * `parseManifest` checks the order of points in time.
  */
-import { InvariantError, decodeRowBlock, fromLatin1, prefixEnd, quoteKey, type KeyRange } from "@rhea/common";
+import { InvariantError, decodeRowBlock, fromLatin1, quoteKey, type KeyRange } from "@rhea/common";
+import { engineRange } from "@rhea/proto";
 import type { CutRegion, RowBlock } from "../cut/cut.js";
 import { byStart, describeRange } from "../cut/key-ranges.js";
 import type { ManifestBody } from "../repository/manifest.js";
@@ -28,9 +29,8 @@ export async function* checkedBlocks(
     let rowCount = 0;
     for (const row of decodeRowBlock(block.bytes)) {
       const key = row.kind === "deleteRange" ? row.start : row.key;
-      const namespace = key.charAt(0);
-      const end = region.end === "" ? (prefixEnd(namespace) ?? "") : namespace + region.end;
-      if (key < namespace + region.start || key >= end || (row.kind === "deleteRange" && row.end > end))
+      const { start, end } = engineRange(key.charAt(0), region);
+      if (key < start || key >= end || (row.kind === "deleteRange" && row.end > end))
         throw sent(`a ${row.kind} of row ${quote(key)} outside ${describeRange(region)}`);
       if (isFullCopy && (row.kind !== "put" || key <= previous))
         throw sent(`a ${row.kind} of row ${quote(key)} after ${quote(previous)} in a full copy`);

@@ -57,22 +57,19 @@ describe("coordination on a cluster", function () {
   }
 
   async function registry(): Promise<Check> {
-    const [first] = NAMES.map((name) => python("registry.py", "register", name, `${name}:80`));
+    const instances = NAMES.map((name) => python("registry.py", "register", name, `${name}:80`));
     const { lines } = python("registry.py", "follow");
     const shows = (names: string[]) => () =>
       lines.at(-1) === `{${names.map((name) => `"services/${name}": "${name}:80"`).join(", ")}}`;
     await eventually("all are registered", shows(NAMES));
     return async () => {
-      first!.child.kill("SIGKILL");
+      instances[0]!.child.kill("SIGKILL");
       await eventually("only the dead instance is gone", shows(NAMES.slice(1)));
-      // On a slow machine an instance may expire and register again, but no heartbeat is an event.
-      for (const name of NAMES)
-        assert.doesNotMatch(
-          eventsOf(`services/${name}`)
-            .map(({ kind }) => kind)
-            .join(),
-          /put,put/,
-        );
+      // After a long outage an instance registers again, even if its key has not expired. No heartbeat is an event.
+      for (const [at, name] of NAMES.entries()) {
+        const puts = eventsOf(`services/${name}`).filter(({ kind }) => kind === "put");
+        assert.ok(puts.length <= instances[at]!.lines.length, `${name} has ${puts.length} puts`);
+      }
     };
   }
 

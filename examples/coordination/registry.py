@@ -14,6 +14,7 @@ kv = Client(sys.argv[1], timeout=120)
 
 
 def register(name: str, address: str) -> None:
+    print(f"registering {name}", flush=True)
     with suppress(LeaseLostError), kv.keep_alive(f"services/{name}", address, ttl=6) as live:
         live.wait_lost()  # renewals wake no follower
 

@@ -49,7 +49,7 @@ export async function rheactl(line: string): Promise<string> {
     connect: (target) => connect({ ...target, cacheDir: "" }),
     connectAdmin: (target) => Promise.resolve(connectAdmin(target)),
     now: () => performance.now(),
-    sleep: (ms) => setTimeout(ms),
+    sleep: (ms, signal) => setTimeout(ms, undefined, { signal }).catch(() => undefined),
   });
   output.end();
   assert.equal(code, 0, `${line}: ${await said}`);

@@ -104,7 +104,7 @@ describe("a generated schema guards a key", function () {
   for (const target of ["draft-2020-12", "draft-07"] as const)
     it(`from zod, in ${target}`, () => expectGuard(target, JSON.stringify(z.toJSONSchema(Service, { target }))));
 
-  it("from pydantic", async function () {
+  it("from pydantic (needs Go and .ci/install python-client)", async function () {
     if (!hasClientTools()) this.skip();
     await expectGuard("pydantic", await output([PYTHON, "-c", PYDANTIC_MODEL], local.folder));
   });

@@ -70,15 +70,11 @@ export class ReplicaReads {
   }
 
   /** Updates the cached leader from a read's response, and refreshes the route if the membership has changed. */
-  learnFromResponse(
-    { route, routeKey, prefers, isStale }: Operation,
-    { leaderStoreId, membersChanged }: ReadResult,
-  ): void {
+  learnFromResponse({ route, routeKey }: Operation, { leaderStoreId, membersChanged }: ReadResult): void {
     if (route === undefined || (leaderStoreId === 0 && !membersChanged)) return;
     const isKnown = route.replicas.some(({ storeId }) => storeId === leaderStoreId);
     if (isKnown) this.#router.setLeader(route.regionId, leaderStoreId);
-    const wantsOthers = prefers !== undefined || isStale || (leaderStoreId !== 0 && !isKnown);
-    if (membersChanged && wantsOthers && this.#router.get(routeKey) === route) this.#router.refresh(routeKey, route);
+    if (membersChanged && this.#router.get(routeKey) === route) this.#router.refresh(routeKey, route);
   }
 
   #nearest(healthy: readonly StoreConnection[], route: Route, now: number): StoreConnection | undefined {

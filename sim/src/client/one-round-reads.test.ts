@@ -116,6 +116,17 @@ describe("a read of one round trip @slow", () => {
     assert.deepEqual([last?.skipped, last?.asked.length], [[true], 2]);
   });
 
+  it("begins once a region has grown from the one replica that its route named", async () => {
+    const { stores, makeClient, watch } = await makeReader({ count: 5 });
+    await stores.move(10, [1]);
+    const client = makeClient();
+    const get = () => watch(() => client.get("a"));
+    await get();
+    await stores.move(10, [1, 4, 5]);
+    for (let read = 0; read < 10; read++) await get();
+    assert.deepEqual((await get()).skipped, [true]);
+  });
+
   it("ends with its client, and leaves no timer", async () => {
     const { client, proxy, time, timers } = await makeReader();
     proxy.hung.add(3);

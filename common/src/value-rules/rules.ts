@@ -1,5 +1,6 @@
 /** Matches keys to rules, and checks their values. Pure. */
 import { isUtf8 } from "node:buffer";
+import { asBuffer } from "../bytes.js";
 import { RheaError } from "../errors.js";
 import { isRangeError } from "../thrown.js";
 import { ReadError } from "./json.js";
@@ -45,8 +46,6 @@ export interface ValueRules {
   violation(key: string, value: Uint8Array, cost?: CheckCost): Violation | undefined;
 }
 
-const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
-
 function refuse(why: string): never {
   throw new RheaError("INVALID_ARGUMENT", why);
 }
@@ -65,7 +64,7 @@ function compileRule({ keys, schema }: ValueRule, shared: Shared) {
 
 function reasonAgainst(check: ValueCheck, value: Uint8Array, cost: CheckCost): string | undefined {
   if (value.length > LIMITS.valueBytes) return `it has ${value.length} bytes, and rules check ${LIMITS.valueBytes}`;
-  const text = UTF8.decode(value);
+  const text = asBuffer(value).toString();
   if (text.includes("\ufffd") && !isUtf8(value)) return "it is not UTF-8 text";
   if (cost.steps > WRITE_STEPS) return "it matches too many rules that are costly to check";
   return check.reasonAgainst(text, cost);

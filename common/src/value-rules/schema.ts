@@ -1,6 +1,6 @@
 /**
- * Runs a schema that an untrusted team wrote, on a store that others share. The validator limits how many subschemas
- * it evaluates, but not the work within one, so each subschema is extended to charge that work to the budget.
+ * Runs a schema that an untrusted team wrote, on a store that others share. The validator's `maxEvaluations` leaves out
+ * the work within a subschema, so each subschema is extended to charge its whole evaluation to the budget.
  */
 import { isUtf8 } from "node:buffer";
 import type { Schema } from "@cfworker/json-schema";
@@ -88,7 +88,6 @@ export class BoundedSchema {
         typeof source === "string" ? (this.#patterns.get(source) as Pattern) : source,
       formats: ADDED_FORMATS,
       maxErrors: 256,
-      maxEvaluations: options.maxEvaluations,
     });
     this.#standIns = options.isExact ? this.#replaceNumbers() : undefined;
     for (const [schema, subschema] of this.graph.subschemas) {
@@ -204,7 +203,6 @@ export class BoundedSchema {
 interface SchemaOptions {
   /** Whether numbers are replaced by stand-ins. */
   readonly isExact: boolean;
-  readonly maxEvaluations: number;
   /** Those of all rules of the policy, by their source, and their size. */
   readonly patterns: Map<string, Pattern>;
   readonly used: { states: number };

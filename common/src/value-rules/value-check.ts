@@ -1,5 +1,4 @@
 /** Reads a value as its rule's schema asks, and checks it within the budget. */
-import { MaxEvaluationsError } from "@cfworker/json-schema";
 import { isRangeError } from "../thrown.js";
 import { spend, withBudget } from "./budget.js";
 import { ReadError, isObject, type Document } from "./json.js";
@@ -15,7 +14,6 @@ import { YAML_KEYWORD } from "./stored-schema.js";
 const STEPS = { check: 2_500_000, reason: 1_000_000 } as const;
 const TOO_COSTLY = "it is too large or too deeply nested to be checked against this schema";
 
-const isTooCostly = (error: unknown): boolean => isRangeError(error) || error instanceof MaxEvaluationsError;
 const asString = (value: string): Document => ({ value, hasDecimals: false, length: value.length });
 
 /** What the rules of one policy share. */
@@ -41,7 +39,7 @@ export class ValueCheck {
     this.#reading = isYaml === true ? "YAML" : type === "string" ? "text" : "JSON";
     const build = (schema: Document["value"], isExact: boolean): BoundedSchema => {
       if (isObject(schema) && isYaml === true) Reflect.deleteProperty(schema, YAML_KEYWORD);
-      return new BoundedSchema(schema, { ...shared, isExact, maxEvaluations: STEPS.check / 2 });
+      return new BoundedSchema(schema, { ...shared, isExact });
     };
     // The numbers of JSON within a string are not known in advance.
     const isExact = hasDecimals || json.includes('"contentSchema":');
@@ -61,7 +59,7 @@ export class ValueCheck {
       return explain && withBudget(STEPS.reason, cost, explain);
     } catch (error) {
       if (error instanceof ReadError || error instanceof TooManyDivisors) return `it ${error.message}`;
-      if (isTooCostly(error)) return fallback;
+      if (isRangeError(error)) return fallback;
       throw error;
     }
   }

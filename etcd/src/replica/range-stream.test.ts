@@ -73,7 +73,7 @@ describe("RangeStream", () => {
       const before = await rig.at(1).must("Range", ALL);
       const call = await stalled(rig, storeId);
       const { responses } = rig.peer(1).replica.tenant.budgets;
-      assert.ok(call.receivedBytes < 1 << 20 && responses.usedBytes > 0 && responses.usedBytes < 2 << 20);
+      assert.ok(call.receivedBytes < 2 << 20 && responses.usedBytes > 0 && responses.usedBytes < 4 << 20);
       await rig.at(1).must("DeleteRange", { key: "k00500", rangeEnd: "\0" });
       await rig.at(1).fill(["k00499", "k00499a"]);
       await rig.at(1).must("Compact", { revision: before.header?.revision, physical: true });
@@ -133,7 +133,7 @@ describe("RangeStream", () => {
     await caller.must("RoleRevokePermission", { role: "ada", ...ALL }, { token: await logIn("root") });
     call.readOn();
     assert.equal((await call.answer()).error, "7 etcdserver: permission denied");
-    assert.ok(call.receivedBytes < 1 << 20);
+    assert.ok(call.receivedBytes < 2 << 20);
   });
 
   it("is promised by the version only once all stores serve it", async () => {

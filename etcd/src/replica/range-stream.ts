@@ -9,7 +9,6 @@ import { Queue } from "@rhea/common/admission";
 import { RangeRequest, SortOrder, SortTarget } from "@rhea/proto/etcd";
 import type { LoadedRows } from "../host.js";
 import type { QueuedCall } from "../replies/backlog.js";
-import { READ_AHEAD_WEIGHT } from "../replies/read-ahead.js";
 import { Reply } from "../replies/reply.js";
 import { Authorizer } from "../state/authorizer.js";
 import { liveAt } from "../state/key-index.js";
@@ -20,6 +19,11 @@ import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { keyCounter, waitFor, type Work } from "../work.js";
 import type { CallContext } from "./call-context.js";
 import { withRangeSlot } from "./kv-service.js";
+
+/** Of each chunk after the first, while memory is plentiful. Fewer chunks take less CPU time. */
+const LONG_CHUNK_WEIGHT = 4 * BATCH_WEIGHT;
+/** No further chunk is begun while this much is held. */
+const READ_AHEAD_WEIGHT = 2 * LONG_CHUNK_WEIGHT;
 
 const UNSUPPORTED = {
   order: new EtcdError(CODE.unimplemented, "RangeStream does not support custom sort orders"),
@@ -172,10 +176,12 @@ class RangeStream implements QueuedCall {
   /** A chunk is complete once the next key is known, so the last is empty only if it is the only one. */
   *#walk(): Generator<Chunk | undefined, void> {
     const { span, request } = this.#operation;
+    const { backlog, state } = this.#context.replica;
     const shouldYield = keyCounter();
+    let maxWeight = BATCH_WEIGHT;
     let left = request.countOnly ? 0 : request.limit > 0 ? request.limit : Infinity;
     let [found, weight]: [Found[], number] = [[], ROW_WEIGHT];
-    for (const slice of this.#context.replica.state.index.slices(span.start, span.end)) {
+    for (const slice of state.index.slices(span.start, span.end)) {
       for (const history of slice) {
         const { key } = history;
         if (shouldYield(key)) yield;
@@ -185,9 +191,10 @@ class RangeStream implements QueuedCall {
           yield { found, weight, isLast: true, hasMore: true };
           return;
         }
-        if (weight >= BATCH_WEIGHT) {
+        if (weight >= maxWeight) {
           yield { found, weight, isLast: false, hasMore: false };
           [found, weight] = [[], ROW_WEIGHT];
+          maxWeight = backlog.canSpare(LONG_CHUNK_WEIGHT) ? LONG_CHUNK_WEIGHT : BATCH_WEIGHT;
         }
         found.push({ key, version });
         weight += ROW_WEIGHT + (request.keysOnly ? key.length : version.size);

@@ -91,7 +91,9 @@ async function withEtcd<T>(
       ...["listen-peer-urls", "initial-advertise-peer-urls"].map((flag) => `--${flag}=http://${peers[i] ?? ""}`),
       `--initial-cluster=${peers.map((peer, at) => `m${at}=http://${peer}`).join()}`,
     ];
-    const child = spawn(program, [...flags, ...moreFlags], { stdio: ["ignore", "ignore", "inherit"] });
+    // etcd takes settings from every variable that begins with ETCD_.
+    const env = { PATH: process.env["PATH"] };
+    const child = spawn(program, [...flags, ...moreFlags], { env, stdio: ["ignore", "ignore", "inherit"] });
     return { child, ended: once(child, "close") };
   };
   let members = clients.map(startMember);

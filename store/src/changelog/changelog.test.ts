@@ -195,6 +195,20 @@ describe("a changelog", () => {
     }
   });
 
+  it("shrinks on a volume that is filling up, before a write is refused", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL, { limits: { changelogBytes: 1 << 20, reserveBytes: 1_000 } });
+    await page(subject);
+    for (const key of numbered(64)) await putAll(subject, [key], Buffer.alloc(8_000));
+    const bytesWith = async (freeBytes: number) => {
+      subject.env.disk.space = () => Promise.resolve({ freeBytes, totalBytes: 10_000 });
+      await subject.env.time.advance(3_000);
+      await put(subject, "a", "1");
+      return subject.internal.context.changeLogs.bytes;
+    };
+    assert.ok((await bytesWith(2_000)) > 64 * 8_000);
+    assert.ok((await bytesWith(1_999)) < 2 * (1 << 16));
+  });
+
   it("travels in a snapshot, and replaces the one that was there", async () => {
     const { subject, from } = await watched();
     await putAll(subject, ["a", "z"]);

@@ -58,6 +58,8 @@ export class BackgroundTasks {
   readonly #upgradeComparisons: UpgradeComparisons;
   readonly #parts: EngineParts;
   readonly #store: Store;
+  /** Whether free space is so near the reserve that the store frees all that it can. */
+  isShortOfSpace = false;
   #nextWarningMs = -Infinity;
 
   constructor(parts: EngineParts, table: PeerTable, store: Store) {
@@ -184,7 +186,7 @@ export class BackgroundTasks {
   #freeSpace(freeBytes: number): void {
     const { options, limits, log } = this.#parts;
     const { env, kv } = options;
-    const isShort = freeBytes < SHORT_OF_SPACE * limits.reserveBytes;
+    const isShort = (this.isShortOfSpace = freeBytes < SHORT_OF_SPACE * limits.reserveBytes);
     if (isShort) log.reclaim?.(freeBytes / 2);
     this.retention.tick(isShort);
     const failure = kv.reclaimer?.usage().failure;

@@ -186,7 +186,7 @@ export class StoreEngineCore implements StoreEngine {
       this.#context.largeResults.trim();
       this.#cuts.tick();
       this.pins.expire();
-      this.changeLogs.tick(() => this.#table.ranges.sorted(), this.#tasks.space.space !== "enough");
+      this.changeLogs.tick(() => this.#table.ranges.sorted(), this.#tasks.isShortOfSpace);
     });
   }
 

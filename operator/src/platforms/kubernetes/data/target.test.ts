@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import { DataConnections, type DataStore } from "@rhea/resources/data";
+import { createRandom } from "@rhea/testkit";
 import type { RheaDataSpec } from "../../../api/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { CLUSTERS } from "../deps.js";
 import { KEYSPACES } from "../keyspaces/observed.js";
 import { KeyspaceFixture } from "../keyspaces/testing/keyspace-fixture.js";
 import { TEAMS, prefixStore } from "../users/testing/teams-fixture.js";
+import { reconcileData } from "./reconcile.js";
 import { findTarget, managerOf, type TargetDeps } from "./target.js";
 
 async function start() {
@@ -53,6 +55,23 @@ describe("a RheaData whose deleted keyspace has lost its Secret", () => {
     assert.equal(typeof (await storeOf("first", { prefix: "granted/" })), "object");
     await deleteKeyspace();
     assert.equal(await storeOf("second", IN_KEYSPACE), "KeyspaceNotFound");
+  });
+});
+
+describe("a RheaData that is applied together with its namespace", () => {
+  it("waits without a Warning, which one for a missing cluster gets", async () => {
+    const { fixture, deps } = await start();
+    fixture.api.edit(CLUSTERS, "demo", { spec: { teams: TEAMS } });
+    const events: string[] = [];
+    const record = ({ type, reason }: { type: string; reason: string }) => void events.push(`${type} ${reason}`);
+    const kube = { ...deps.kube, applyStatus: () => Promise.resolve({}) };
+    const own = { kube, teams: fixture.teams, rng: createRandom(1), logger: silentLogger, isLeader: () => true };
+    for (const clusterName of ["demo", "missing"]) {
+      const spec = { clusterName, clusterNamespace: "ns", prefix: "new/" };
+      const object = { metadata: { namespace: "new", name: clusterName }, spec };
+      await reconcileData({ ...deps, ...own, events: { record } }, object, new AbortController().signal);
+    }
+    assert.deepEqual(events, ["Normal ClusterNotReady", "Warning ClusterNotFound"]);
   });
 });
 

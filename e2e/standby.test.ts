@@ -135,7 +135,7 @@ describe("a standby", function () {
       assert.match((await west.rheactl(line)).err, REFUSED);
   });
 
-  it("is drilled unknown to its primary, which starts closed without its agent", async () => {
+  it("is drilled unknown to its primary, which starts closed without its agent @long", async () => {
     await west.agent(`${to} --drill`);
     await west.until(({ reason }) => reason === "Drill");
     await west.kv.put("n/1", "drill");

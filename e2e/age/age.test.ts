@@ -16,7 +16,7 @@ describe("a cluster that has replaced its data 20 times, through a rolling resta
   let cluster: AgeingCluster;
   afterEach(() => cluster.close());
 
-  it("reads right, holds little more than its live data, and can be restored", async () => {
+  it("reads right, holds little more than its live data, and can be restored @long", async () => {
     const storeFlags = [`--leveldb.write-buffer-bytes=${WRITE_BUFFER_BYTES}`];
     cluster = new AgeingCluster(SIZE, TTL_MS, { storeFlags });
     const replaceHalf = async (): Promise<void> => {

@@ -21,7 +21,7 @@ const FORMATS = [
   },
 ] as const;
 
-describe("the packed libraries in an application (skipped if no registry answers)", function () {
+describe("the packed libraries in an application (skipped if no registry answers) @long", function () {
   this.timeout(600_000);
   let root = "";
   let runs = 0;

@@ -36,7 +36,7 @@ describe("a job's message in a condition", () => {
     const metadata = { name: "new" };
     const fields = { ...spec, ...destination, metadata, backup: { ...spec.backup, destination: destination.s3?.url } };
     const paths = { directory: String, keyFile: "backup-key", resultFile: "", statusAddress: "" };
-    const noField = /^--(yes|skip-if-restored|progress|result-file|status-listen|owner|from|bootstrap)(=|$)/;
+    const noField = /^--(yes|skip-if-restored|progress|result-file|status-listen|owner|from|bootstrap|timeout)(=|$)/;
     for (const [subject, job] of [
       ["backup", agentJob(spec.backup, spec.standby)],
       ["cluster", clusterRestoreJob(spec)],
@@ -49,6 +49,12 @@ describe("a job's message in a condition", () => {
           .reduce<unknown>((object, name) => (object as Record<string, unknown>)[name], fields);
         assert.equal(String(field).toLowerCase(), value.toLowerCase(), `${subject}: ${arg}`);
       }
+  });
+
+  it("lets a restore wait for volumes that grow, and changes no other job", () => {
+    const restoreFrom = { source: { s3: { url: "s3://bucket" } } };
+    const timeoutWith = (storage: object) => clusterRestoreJob({ restoreFrom, stores: { storage } })?.flags["timeout"];
+    assert.deepEqual([timeoutWith({}), timeoutWith({ maxSize: "80Gi" })], [undefined, "10m"]);
   });
 
   it("keeps the commands that it quotes", () => {

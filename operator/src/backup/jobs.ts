@@ -84,7 +84,7 @@ export function startsFromBackups({ restoreFrom, standby }: RheaClusterSpec): bo
  * takes two jobs, because a job has one location: the first checks the destination, and marks the restore as begun.
  */
 export function clusterRestoreJob(
-  { backup, restoreFrom }: RheaClusterSpec,
+  { backup, restoreFrom, stores }: RheaClusterSpec,
   view?: Pick<PdView, "hasRestoreBegun">,
 ): Job | undefined {
   const location = restoreFrom?.source ?? backup?.destination;
@@ -113,6 +113,8 @@ export function clusterRestoreJob(
     ...point,
     "revision-margin": restoreFrom?.revisionMargin,
     "sequence-margin": restoreFrom?.sequenceMargin,
+    // Its writes may outrun an expansion, and it waits only this long for a full disk.
+    ...(stores?.storage?.maxSize !== undefined && { timeout: "10m" }),
   };
   return { kind: "restore", location, flags, ...pod };
 }

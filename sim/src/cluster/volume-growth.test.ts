@@ -71,6 +71,17 @@ describe("volumes with a maxSize @slow", function () {
     await until(() => /demo-store-0.*its volume is nearly full.*raise stores.storage.maxSize/.test(blocked()));
   });
 
+  it("give a replacement room for its share after maxSize has been removed", async () => {
+    const cluster = await growingCluster({ storage: { size: "1Gi", maxSize: "2200Mi" } });
+    const { fill, sizes, requests, until, settle, loseDisk, setStores } = cluster;
+    fill(600 * MIB);
+    await until(() => sizes() === "2200Mi,2200Mi,2200Mi");
+    setStores({ storage: { size: "1Gi" } });
+    await loseDisk("demo-store-1");
+    await settle();
+    assert.deepEqual(requests(), ["2200Mi", "2200Mi", "2200Mi"]);
+  });
+
   for (const obstacle of ["a quota", "the storage driver"]) {
     it(`leave the load to the autoscaler only while ${obstacle} keeps them from growing`, async () => {
       // The target is 1 % of the usable space, which is 8 MiB now and 1 GiB at maxSize.

@@ -14,6 +14,7 @@ import type { Blocked } from "../../../plan/index.js";
 import {
   DEFAULT_CLASS,
   CREATED_EMPTY_ANNOTATION,
+  EXPANDED_AT_ANNOTATION,
   REQUESTED_CLASS_ANNOTATION,
   REQUESTED_SIZE_ANNOTATION,
   buildVolumeClaim,
@@ -142,7 +143,7 @@ function storageToRequest(
 ): { readonly storage: DesiredStorage; readonly fallbackSize: string } {
   const { objects, observed } = context;
   const bound = boundClaims(objects, component, volume);
-  const storage = { ...specified, size: grownSize(specified, bound) };
+  const storage = { ...specified, size: grownSize(specified, bound, context) };
   const reference = bound.find((claim) => hasClass(claim, storage.className)) ?? bound[0];
   if (reference === undefined) return { storage, fallbackSize: storage.size };
   const sizes = [...bound.map(grantedSize), specified.size].sort((a, b) => quantityBytes(a) - quantityBytes(b));
@@ -155,11 +156,23 @@ function storageToRequest(
   return { storage: isOverdue ? { ...storage, size, ...defined({ className }) } : storage, fallbackSize: size };
 }
 
-/** A new store gets the same share of the data as the others, so it starts with the size that they have grown to. */
-function grownSize({ size, maxSize = size }: DesiredStorage, bound: readonly PersistentVolumeClaim[]): string {
+/**
+ * A new store gets the same share of the data as the others, so it starts with the size that they have grown to. A
+ * `maxSize` that was lowered or removed since then applies only if that share fits it.
+ */
+function grownSize(
+  { size, maxSize = size }: DesiredStorage,
+  bound: readonly PersistentVolumeClaim[],
+  { observed }: Context,
+): string {
   const largest = bound.map(grantedSize).at(-1) ?? size;
   if (quantityBytes(largest) <= quantityBytes(size)) return size;
-  return quantityBytes(largest) < quantityBytes(maxSize) ? largest : maxSize;
+  const isOutgrown = (observed.view?.stores ?? []).some(
+    ({ space }) =>
+      space !== undefined && space.totalBytes - space.freeBytes + 2 * space.reserveBytes > quantityBytes(maxSize),
+  );
+  const hasGrown = bound.some(({ metadata }) => metadata?.annotations?.[EXPANDED_AT_ANNOTATION] !== undefined);
+  return quantityBytes(largest) < quantityBytes(maxSize) || (hasGrown && isOutgrown) ? largest : maxSize;
 }
 
 /** The most that a dead store held, as far as PD knows. */

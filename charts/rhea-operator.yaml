@@ -665,7 +665,7 @@ spec:
                 description: CommonMetadata adds labels and annotations to every object
                   that the operator creates for the cluster, except Events. The metadata
                   of a podTemplate, storage or service takes precedence. Changes apply
-                  to existing objects, and restart only the gateway's pods.
+                  to existing objects, and reach the gateway's pods in a rollout.
                 properties:
                   annotations:
                     additionalProperties:
@@ -696,7 +696,7 @@ spec:
               config:
                 description: ConfigSpec tunes the processes. Changes to raft and changelog
                   trigger a rolling restart; changes to logLevel and schedule apply
-                  immediately.
+                  immediately, except that gateways get logLevel in a rollout.
                 properties:
                   changelog:
                     description: ChangelogSpec bounds the changes that stores keep
@@ -1460,7 +1460,9 @@ spec:
                       trafficDistribution:
                         description: Which gateways a connection prefers. With None,
                           it may go to any. PreferSameZone has no effect before Kubernetes
-                          1.31, and PreferSameNode needs 1.34. Defaults to PreferSameZone.
+                          1.31, and PreferSameNode needs 1.34. Without it, connections
+                          stay in their zone while every zone with a ready gateway
+                          has at least two.
                         enum:
                         - PreferSameZone
                         - PreferSameNode
@@ -2501,7 +2503,7 @@ spec:
                       too. After the first gateway, the others wait until it covers
                       them all. It applies to every later change as well. Repairs,
                       undos, reverts and kubectl rhea restart do not wait for it.
-                      Without it, all stores are updated.
+                      Without it, all stores and gateways are updated.
                     format: int32
                     minimum: 0
                     type: integer
@@ -5911,4 +5913,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 1e16902653531f6e0a289396a48dbf8cd67fe1b456071529988167bb3b1cdc8f
+# checksum: ed828dafa26a11bfcf02aa510d042fa06c0e1481a6aa70fc7936f1bed01a9173

@@ -199,7 +199,7 @@ spec:
                         minLength: 1
                         maxLength: 253
                 commonMetadata:
-                  description: CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods.
+                  description: CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and reach the gateway's pods in a rollout.
                   type: object
                   properties: &metadata-properties
                     labels:
@@ -680,7 +680,7 @@ spec:
                       fieldPath: .windows
                   properties:
                     maxUpdated:
-                      description: How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores are updated.
+                      description: How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated.
                       type: integer
                       format: int32
                       minimum: 0
@@ -744,7 +744,7 @@ spec:
                       description: While the audit log is enabled, also write a line for every other read of keys, and for watches. Defaults to false.
                       type: boolean
                 config:
-                  description: ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately.
+                  description: ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately, except that gateways get logLevel in a rollout.
                   type: object
                   properties:
                     logLevel:
@@ -1147,7 +1147,7 @@ spec:
                           type: string
                           enum: [ClusterIP, NodePort, LoadBalancer]
                         trafficDistribution:
-                          description: Which gateways a connection prefers. With None, it may go to any. PreferSameZone has no effect before Kubernetes 1.31, and PreferSameNode needs 1.34. Defaults to PreferSameZone.
+                          description: Which gateways a connection prefers. With None, it may go to any. PreferSameZone has no effect before Kubernetes 1.31, and PreferSameNode needs 1.34. Without it, connections stay in their zone while every zone with a ready gateway has at least two.
                           type: string
                           enum: [PreferSameZone, PreferSameNode, None]
                         nodePort: &node-port

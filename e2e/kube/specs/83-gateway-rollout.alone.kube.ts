@@ -71,13 +71,15 @@ describe("the rollout and scaling of gateways", function () {
   let stopWitness: () => Promise<string>;
   let original: string[];
 
-  it("keep calls in their zone unless told otherwise", async () => {
+  it("keep calls in their zone when told to, and not by default while a zone has one", async () => {
     await applyGatewayExample(lane, team);
     await startTeamProgram(team);
     stopWitness = start("witness", "throughout");
     const distribution = () => field("service/demo-gateway", ".spec.trafficDistribution");
-    assert.match(await distribution(), /^Prefer(SameZone|Close)$/);
-    await change({ gateway: { service: { trafficDistribution: "None" } } });
+    assert.equal(await distribution(), "");
+    await change({ gateway: { service: { trafficDistribution: "PreferSameZone" } } });
+    await until("the field is set", async () => /^Prefer(SameZone|Close)$/.test(await distribution()), 60_000);
+    await change({ gateway: { service: { trafficDistribution: null } } });
     await until("the field is gone", async () => (await distribution()) === "", 60_000);
     original = await names();
   });

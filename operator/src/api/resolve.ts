@@ -407,7 +407,7 @@ function gatewayOf({
   proxyGroups,
   ...pod
 }: GatewaySpec): DesiredGateway {
-  const service = { type: "ClusterIP", trafficDistribution: "PreferSameZone", ...pod.service } as const;
+  const service = { type: "ClusterIP", ...pod.service } as const;
   return {
     replicas,
     pod: podOf(pod, GATEWAY_REQUESTS),

@@ -40,6 +40,6 @@ export { describeSlowStores } from "./status/slow-stores.js";
 export { mustChangeNode } from "./health/node-conflict.js";
 export { COMPLETE, IMPAIRMENTS } from "./rollout/record.js";
 export { gatewayTargetOf, type GatewayTarget } from "./rollout/gateways.js";
-export { scaleGateways, type GatewayScaleState } from "./scaling/gateways.js";
+export { scaleGateways, trafficDistributionOf, type GatewayScaleState } from "./scaling/gateways.js";
 export type { Component, GatewayProgress, Revision, Rollout, RolloutState } from "./rollout/record.js";
 export { accessText, userFor, planAccess } from "./pd/cluster-config.js";

@@ -141,7 +141,7 @@ function referencesOf(settings: PodSettings): Readonly<Record<string, unknown>> 
     image: [image, ...(podTemplate.match(/"image":"[^"]*"/g) ?? [])],
     config: [podTemplate, userIds],
     // A pod's status does not tell a missing ConfigMap from a volume that is slow to attach.
-    starting: [...configMaps, isMap(spec) ? spec["volumes"] : undefined],
+    starting: [...configMaps, settings["certificateSecret"] ?? "", isMap(spec) ? spec["volumes"] : undefined],
   };
 }
 

@@ -51,9 +51,10 @@ export function rolloutOf(services: PerComponent<KubeObject | undefined>, wanted
     return revision && compareRevision(revision, wanted[component]);
   };
   const { pd, store } = fieldsOf(stored["soakStartMs"]);
+  const state = parseState(fieldsOf(stored["state"]));
   return {
-    state: parseState(fieldsOf(stored["state"])),
-    revision: withGatewayHash(textOf(stored["revision"]), revisionIdOf(wanted)),
+    state,
+    revision: withGatewayHash(textOf(stored["revision"]), revisionIdOf(wanted), state),
     final: defined({ pd: finalOf("pd"), store: finalOf("store") }),
     reached: mapValues(stored["reached"], (member) => {
       const { sinceMs, exits } = fieldsOf(member);
@@ -69,10 +70,13 @@ export function rolloutOf(services: PerComponent<KubeObject | undefined>, wanted
 
 /**
  * An id has no hash for the gateways if there were none, or release 0.6.0 wrote it. Neither is an edit, which would
- * repeat a soak, or try a failed change again.
+ * repeat a soak, or try a failed change again. Nor can a change of the gateways alone mend a member's failure.
  */
-function withGatewayHash(storedId: string, wantedId: string): string {
-  return wantedId.startsWith(`${storedId}-`) && storedId.split("-").length === 2 ? wantedId : storedId;
+function withGatewayHash(storedId: string, wantedId: string, state: RolloutState): string {
+  const [pd, store, gateway] = storedId.split("-");
+  const hasMemberFailed = "failure" in state && state.failure.component !== "gateway";
+  const isSameForMembers = `${wantedId}-`.startsWith(`${pd}-${store}-`);
+  return isSameForMembers && (gateway === undefined || hasMemberFailed) ? wantedId : storedId;
 }
 
 function parseGateways(stored: Fields, wanted: PodSettings): GatewayProgress | undefined {

@@ -32,7 +32,7 @@ describe("appProtocol", () => {
   });
 
   it("keep the gateway's callers in their zone, in the words of each version of Kubernetes", () => {
-    const distribution = (minor: number, service = {}) =>
+    const distribution = (minor: number, service: object = { trafficDistribution: "PreferSameZone" }) =>
       buildGatewayService(cluster, desiredOf({ gateway: { service } }).gateway ?? assert.fail(), minor).spec
         ?.trafficDistribution;
     assert.deepEqual(

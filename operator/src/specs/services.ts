@@ -70,12 +70,12 @@ export function buildGatewayService(
   kubernetesMinor: number,
 ): Service {
   const { trafficDistribution: wanted, ...rest } = gateway.service;
-  const service = { ...rest, ...defined({ trafficDistribution: trafficDistributionOf(wanted, kubernetesMinor) }) };
+  const service = { ...rest, ...defined({ trafficDistribution: spellingOf(wanted, kubernetesMinor) }) };
   return clientService(cluster, gatewayName(cluster), "gateway", [{ name: "https", port: 443 }], service);
 }
 
 /** Kubernetes enables the field from 1.31 on, and until 1.34 knows PreferSameZone only as PreferClose. */
-function trafficDistributionOf(wanted: string | undefined, kubernetesMinor: number): string | undefined {
+function spellingOf(wanted: string | undefined, kubernetesMinor: number): string | undefined {
   if (wanted === "None") return undefined;
   if (wanted !== "PreferSameZone" || kubernetesMinor >= 34) return wanted;
   return kubernetesMinor >= 31 ? "PreferClose" : undefined;

@@ -13,7 +13,7 @@ export const VIEW_FRESH_MS = 5_000;
 /** Time for a process that is alive but not ready to check its data and replay its log. */
 const OPENING_GRACE_MS = 1_800_000;
 /** Time for a pod to stop, or to get its volumes and images. */
-const POD_GRACE_MS = 300_000;
+export const POD_GRACE_MS = 300_000;
 /** Exit code of DISK_LOST and STALE_IDENTITY in the error table. */
 export const EXIT_DISK_LOST = 7;
 

@@ -8,8 +8,9 @@
  * canary and waits for nothing.
  */
 import { defined } from "../../defined.js";
+import { POD_GRACE_MS } from "../health/member-state.js";
 import type { Context } from "../health/store-health.js";
-import type { GatewayPod, ObservedGateways } from "../observed.js";
+import type { GatewayPod, Observed, ObservedGateways } from "../observed.js";
 import { approvalHoldOf } from "./holds.js";
 import { impairmentsOf } from "./impairments.js";
 import { failureIn, type GatewayProgress, type Revision, type Rollout, type RolloutState } from "./record.js";
@@ -23,10 +24,14 @@ export interface GatewayTarget {
   readonly hasCanary: boolean;
 }
 
-export function gatewayTargetOf(rollout: Rollout): GatewayTarget {
+export function gatewayTargetOf(rollout: Rollout, gateways: Observed["gateways"]): GatewayTarget {
   if (failureIn(rollout) !== undefined) return { main: gatewayChangeOf(rollout) ?? "unchanged", hasCanary: false };
   const reached = rollout.gateways?.reached;
-  return { main: reached === "all" ? "spec" : "unchanged", hasCanary: reached === "canary" };
+  if (reached !== "all") return { main: "unchanged", hasCanary: reached === "canary" };
+
+  const servesAlone =
+    typeof gateways === "object" && gateways.canary !== undefined && gateways.main.readyReplicas === 0;
+  return { main: "spec", hasCanary: servesAlone };
 }
 
 /** The gateways' final revision, if the spec changes it. */
@@ -116,6 +121,9 @@ function holdOf(step: "canary" | "all", gateways: ObservedGateways, context: Con
   const isRevertOrRestart = gatewayChangeOf(context.rollout) === undefined;
   if (isRevertOrRestart) return undefined;
 
+  const needsChangeToStart = gateways.pods.some((pod) => cannotStartOutdated(pod, context.now));
+  if (needsChangeToStart) return undefined;
+
   const approval = approvalHoldOf(member, step === "canary" ? 1 : gateways.main.replicas, context);
   if (approval !== undefined) return approval;
 
@@ -124,6 +132,12 @@ function holdOf(step: "canary" | "all", gateways: ObservedGateways, context: Con
 
   const untilMs = gatewaySoakEndOf(context);
   return untilMs === undefined ? undefined : { phase: "Soaking", member, untilMs };
+}
+
+/** Whether it waits for something that the spec no longer names, such as a Secret that has been pruned. */
+function cannotStartOutdated({ process, revision }: GatewayPod, now: number): boolean {
+  const mayBeMended = process.kind === "pending" && revision?.mayMend?.includes(process.cause) === true;
+  return mayBeMended && now - process.sinceMs >= POD_GRACE_MS;
 }
 
 /** Unix time in ms, or Infinity while the canary is down. Undefined before it has served, and after the soak. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { GatewayPod } from "../observed.js";
-import { scaleGateways, type GatewayScaleInput } from "./gateways.js";
+import type { GatewayPod, ObservedGateways } from "../observed.js";
+import { scaleGateways, trafficDistributionOf, type GatewayScaleInput } from "./gateways.js";
 
 const autoscale = { minReplicas: 2, maxReplicas: 8, targetBusyRatio: 0.5, targetWatches: 100, scaleInDelayMs: 300 };
 
@@ -57,5 +57,24 @@ describe("the number of gateways", () => {
     const { state } = scale(each(3, 0));
     for (const pods of [each(3, 0.5), [...each(2, 0), pod(undefined)]])
       assert.deepEqual(scale(pods, { state, now: 300 }), { replicas: 3, state: {} });
+  });
+});
+
+describe("the gateways' traffic", () => {
+  const distribution = (zones: string, service = {}) => {
+    const pods = zones.split(" ").map((zone) => pod(0, { zone: zone.toLowerCase(), isReady: zone >= "a" }));
+    return trafficDistributionOf({ service }, { pods } as unknown as ObservedGateways);
+  };
+
+  it("stays in its zone by default only while one lost node leaves each zone a ready gateway", () => {
+    assert.deepEqual(
+      ["a b", "a a b", "a a b b", "a a b B"].map((zones) => distribution(zones)),
+      ["None", "None", "PreferSameZone", "None"],
+    );
+  });
+
+  it("follows the spec", () => {
+    assert.equal(distribution("a b", { trafficDistribution: "PreferSameZone" }), "PreferSameZone");
+    assert.equal(distribution("a a b b", { trafficDistribution: "None" }), "None");
   });
 });

@@ -1,6 +1,6 @@
 /** Chooses the number of gateways from their load, much as a HorizontalPodAutoscaler does. Pure. */
-import type { DesiredGatewayAutoscale } from "../../api/index.js";
-import type { GatewayLoad, GatewayPod } from "../observed.js";
+import type { DesiredGateway, DesiredGatewayAutoscale } from "../../api/index.js";
+import type { GatewayLoad, GatewayPod, Observed } from "../observed.js";
 
 /** Load may exceed the target by this factor before a gateway is added, so that noise does not add and remove it. */
 const TOLERANCE = 1.1;
@@ -83,4 +83,19 @@ function sumOf(pods: readonly GatewayPod[], key: keyof GatewayLoad): number {
 
 function isReady({ process }: GatewayPod): boolean {
   return process.kind === "running" && process.isReady === true;
+}
+
+/**
+ * Kubernetes sends a zone's connections to its gateways until their node is marked NotReady, which takes most of a
+ * minute. By default they therefore stay in their zone only while every zone with a ready gateway has a second one.
+ */
+export function trafficDistributionOf(
+  { service }: Pick<DesiredGateway, "service">,
+  gateways: Observed["gateways"],
+): NonNullable<DesiredGateway["service"]["trafficDistribution"]> {
+  const pods = typeof gateways === "object" ? gateways.pods : [];
+  const ready = pods.filter(({ process }) => process.kind === "running" && process.isReady === true);
+  const zones = [...Map.groupBy(ready, ({ zone }) => zone).values()];
+  const isRedundant = zones.length > 1 && zones.every(({ length }) => length > 1);
+  return service.trafficDistribution ?? (isRedundant ? "PreferSameZone" : "None");
 }

@@ -21,6 +21,8 @@ interface Pod {
   isReady: boolean;
   exits: number;
   wasOutOfMemory: boolean;
+  /** It has waited for its volumes for a long time. */
+  isPending: boolean;
   /** Of 100. */
   failedRequests: number;
 }
@@ -37,6 +39,7 @@ const podWith = (settings: PodSettings, isReady = false): Pod => ({
   isReady,
   exits: 0,
   wasOutOfMemory: false,
+  isPending: false,
   failedRequests: 0,
 });
 const kindOf = (name: string) => name.split("-")[1] as Kind;
@@ -59,8 +62,9 @@ export class RolloutScript {
     this.#apply(command.split(" "));
     const lines: string[] = [];
     for (let step = 0, before = ""; step < MAX_STEPS; step++) {
-      const planned = plan(this.#observe(), wanted({ image: "rhea:1", ...this.#desired }), NOW + this.#elapsedMs);
-      lines.push(...this.#describe(planned), ...this.#execute(planned).map((line) => `  ${line}`));
+      const seen = this.#observe();
+      const planned = plan(seen, wanted({ image: "rhea:1", ...this.#desired }), NOW + this.#elapsedMs);
+      lines.push(...this.#describe(planned), ...this.#execute(planned, seen).map((line) => `  ${line}`));
       const after = JSON.stringify([this.#annotations, [...this.#pods], [...this.#served], [...this.#leases]]);
       if (after === before) return [...new Set(lines), this.#summarize(planned)].join("\n");
       before = after;
@@ -77,6 +81,8 @@ export class RolloutScript {
     const shut = [{ start: "09:00", durationMs: 3_600_000, timeZone: "UTC" }];
     const commands: Readonly<Record<string, () => unknown>> = {
       "limit-memory": () => edit(subject, { resources }),
+      "certificate-secret": () => edit("gateway", { certificateSecret: subject }),
+      "cannot-mount": () => Object.assign(pod(), { isPending: true, isReady: false }),
       restart: () => edit("pd,store,gateway", { restartedAt: "now" }),
       "max-updated": () => (this.#desired = { ...this.#desired, maxUpdated: Number(subject) }),
       "window-at-nine": () => (this.#desired = { ...this.#desired, windows: shut }),
@@ -103,6 +109,7 @@ export class RolloutScript {
     const pod = this.#pods.get(name);
     if (pod === undefined) return { kind: "stopped" };
     const { outdated } = this.#revisionOf(kindOf(name), pod.settings);
+    if (pod.isPending) return { kind: "pending", sinceMs: NOW - 3_600_000, cause: "starting", why: "no Secret" };
     const exits = pod.exits === 0 ? undefined : { count: pod.exits, crash: "exited with code 1" };
     const oomKill = pod.wasOutOfMemory ? "out of memory" : undefined;
     const sinceMs = NOW + this.#elapsedMs - 5_000;
@@ -176,13 +183,14 @@ export class RolloutScript {
     return isNew ? [line] : [];
   }
 
-  #execute({ mode, actions, rollout, served }: Plan): readonly string[] {
+  #execute({ mode, actions, rollout, served }: Plan, { gateways }: Observed): readonly string[] {
     if (mode !== "Reconcile") return actions.map((action) => `would ${describeStep(action)}: ${action.reason}`);
-    for (const pod of this.#pods.values()) pod.isReady = pod.settings["resources"]?.includes(HANGS) !== true;
+    for (const pod of this.#pods.values())
+      pod.isReady = !pod.isPending && pod.settings["resources"]?.includes(HANGS) !== true;
     this.#annotations = rolloutAnnotation(rollout);
     for (const [name, { settings }] of served) this.#served.set(name, settings);
     const lines = actions.map((action) => this.#executeAction(action));
-    const { main, hasCanary } = gatewayTargetOf(rollout);
+    const { main, hasCanary } = gatewayTargetOf(rollout, gateways);
     if (main !== "unchanged") this.#template = main === "spec" ? this.#spec.gateway : main.settings;
     if (!hasCanary && this.#pods.delete(CANARY)) lines.push(`remove ${CANARY}`);
     for (const name of [...GATEWAYS, ...(hasCanary ? [CANARY] : [])]) {
@@ -191,7 +199,7 @@ export class RolloutScript {
       const isCurrent =
         present !== undefined &&
         limitOf(present) === limitOf(settings) &&
-        present["restartedAt"] === settings["restartedAt"];
+        ["restartedAt", "certificateSecret"].every((key) => present[key] === settings[key]);
       if (!isCurrent) lines.push(this.#start(name, settings));
     }
     return lines;

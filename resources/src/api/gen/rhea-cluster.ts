@@ -29,7 +29,7 @@ export interface SecretName {
   readonly name: string;
 }
 
-/** CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods. */
+/** CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and reach the gateway's pods in a rollout. */
 export interface CommonMetadata {
   /** Labels to add. The operator's own cannot be changed. */
   readonly labels?: Readonly<Record<string, string>>;
@@ -271,7 +271,7 @@ export interface RolloutWindow {
 
 /** RolloutSpec controls rolling restarts. */
 export interface RolloutSpec {
-  /** How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores are updated. */
+  /** How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated. */
   readonly maxUpdated?: number;
   /** Maintenance windows. A member's restart for a change begins only while one is open. Repairs, undos, reverts and kubectl rhea restart do not wait for one. Without it, restarts begin at any time. */
   readonly windows?: readonly RolloutWindow[];
@@ -315,7 +315,7 @@ export interface ScheduleSpec {
   readonly operationLimit?: number;
 }
 
-/** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately. */
+/** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately, except that gateways get logLevel in a rollout. */
 export interface ConfigSpec {
   /** Log level of all processes. Defaults to info. */
   readonly logLevel?: "error" | "warn" | "info" | "debug";
@@ -451,7 +451,7 @@ export interface GatewayAutoscaleSpec {
 export interface GatewayServiceSpec {
   /** Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens the gateway to all addresses. Defaults to ClusterIP. */
   readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Which gateways a connection prefers. With None, it may go to any. PreferSameZone has no effect before Kubernetes 1.31, and PreferSameNode needs 1.34. Defaults to PreferSameZone. */
+  /** Which gateways a connection prefers. With None, it may go to any. PreferSameZone has no effect before Kubernetes 1.31, and PreferSameNode needs 1.34. Without it, connections stay in their zone while every zone with a ready gateway has at least two. */
   readonly trafficDistribution?: "PreferSameZone" | "PreferSameNode" | "None";
   /** Node port for the Service's first port. If unset, Kubernetes chooses one. */
   readonly nodePort?: number;
@@ -767,7 +767,7 @@ export interface RheaClusterSpec {
   readonly imagePullPolicy?: "Always" | "IfNotPresent" | "Never";
   /** Secrets that hold registry credentials. */
   readonly imagePullSecrets?: readonly SecretName[];
-  /** CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods. */
+  /** CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and reach the gateway's pods in a rollout. */
   readonly commonMetadata?: CommonMetadata;
   /** Fixed runs pods as user and group 65532. Platform omits runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them. A change restarts the pods one at a time. Defaults to Fixed. */
   readonly userIds?: "Fixed" | "Platform";
@@ -783,7 +783,7 @@ export interface RheaClusterSpec {
   readonly rollout?: RolloutSpec;
   /** AuditSpec configures the audit log. A change triggers a rolling restart. */
   readonly audit?: AuditSpec;
-  /** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately. */
+  /** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately, except that gateways get logLevel in a rollout. */
   readonly config?: ConfigSpec;
   /** Reconcile applies changes; Plan only reports them in status.plan, while teams go on; Paused also stops the teams' changes. Access ends in every mode. Defaults to Reconcile. */
   readonly mode?: "Reconcile" | "Plan" | "Paused";
@@ -1993,7 +1993,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "commonMetadata": {
-          "description": "CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods.",
+          "description": "CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and reach the gateway's pods in a rollout.",
           "type": "object",
           "properties": {
             "labels": {
@@ -3132,7 +3132,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ],
           "properties": {
             "maxUpdated": {
-              "description": "How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores are updated.",
+              "description": "How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated.",
               "type": "integer",
               "format": "int32",
               "minimum": 0
@@ -3225,7 +3225,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "config": {
-          "description": "ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately.",
+          "description": "ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately, except that gateways get logLevel in a rollout.",
           "type": "object",
           "properties": {
             "logLevel": {
@@ -3982,7 +3982,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   ]
                 },
                 "trafficDistribution": {
-                  "description": "Which gateways a connection prefers. With None, it may go to any. PreferSameZone has no effect before Kubernetes 1.31, and PreferSameNode needs 1.34. Defaults to PreferSameZone.",
+                  "description": "Which gateways a connection prefers. With None, it may go to any. PreferSameZone has no effect before Kubernetes 1.31, and PreferSameNode needs 1.34. Without it, connections stay in their zone while every zone with a ready gateway has at least two.",
                   "type": "string",
                   "enum": [
                     "PreferSameZone",

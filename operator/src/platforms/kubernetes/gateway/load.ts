@@ -1,4 +1,4 @@
-/** Measures the gateways' load from their Prometheus metrics, which those of every release have. */
+/** Measures the gateways' load from their Prometheus metrics. Those of release 0.6.0 report no busy time. */
 import { RheaError, joinAddress } from "@rhea/common";
 import { defined } from "../../../defined.js";
 import type { Pod } from "../../../kube/index.js";

@@ -13,7 +13,7 @@ import {
   type RecordedGateway,
 } from "../../../specs/index.js";
 import type { Caches, PlatformDeps } from "../deps.js";
-import { failedWrite } from "../execute/refusals.js";
+import { failedWrite, isRejection } from "../execute/refusals.js";
 import { isForeign, isOwnedByPredecessor, type ClusterObjects } from "../observe/cluster-objects.js";
 import { processState } from "../observe/process-state.js";
 import type { ReconcilerState } from "../reconciler-state.js";
@@ -69,7 +69,7 @@ export async function readGateways(
   }
 }
 
-/** A full quota is no fault of the revision: it stops a new pod, but no old one. */
+/** Neither a full quota nor a failed call is a fault of the revision, and a canary stops no old pod. */
 async function dryRun({ kube }: PlatformDeps, objects: ClusterObjects): Promise<readonly Blocked[]> {
   const { identity } = objects;
   try {
@@ -80,7 +80,7 @@ async function dryRun({ kube }: PlatformDeps, objects: ClusterObjects): Promise<
     return [];
   } catch (thrown) {
     const { code, message } = RheaError.from(thrown);
-    if (code === "ALREADY_EXISTS" || isQuotaRefusal(message)) return [];
+    if (!isRejection({ code }) || isQuotaRefusal(message)) return [];
     return [
       failedWrite(
         gatewayName(identity),

@@ -21,12 +21,12 @@ export interface GatewayOutcome {
 export function whyUnready(
   deployment: Deployment | undefined,
   pods: readonly Pod[],
-  { autoscale, replicas: initial }: DesiredGateway,
+  { autoscale }: DesiredGateway,
 ): GatewayOutcome["unready"] {
   const { metadata, spec, status } = deployment ?? {};
   const { replicas = 0, updatedReplicas = 0, readyReplicas = 0, conditions = [] } = status ?? {};
   const wanted = spec?.replicas ?? 0;
-  const least = autoscale === "External" ? Math.min(initial, wanted) : autoscale?.minReplicas;
+  const least = autoscale === "External" ? 1 : autoscale?.minReplicas;
   const hasEnough = least !== undefined && readyReplicas >= Math.max(1, least) && updatedReplicas === replicas;
   if (hasEnough) return undefined;
   if (deployment === undefined || status === undefined || status.observedGeneration !== metadata?.generation)

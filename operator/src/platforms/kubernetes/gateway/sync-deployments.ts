@@ -4,7 +4,8 @@ import { RheaError } from "@rhea/common";
 import type { DesiredGateway } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES, type Deployment } from "../../../kube/index.js";
-import { gatewayTargetOf, scaleGateways, type Blocked, type GatewayTarget } from "../../../plan/index.js";
+import { gatewayTargetOf, scaleGateways, trafficDistributionOf } from "../../../plan/index.js";
+import type { Blocked, GatewayTarget } from "../../../plan/index.js";
 import {
   buildGatewayDeployment,
   buildGatewayTemplate,
@@ -39,11 +40,11 @@ export async function syncDeployments(
   shards: readonly string[],
   isRolloutPersisted: boolean,
 ): Promise<{ readonly blocked: readonly Blocked[]; readonly main: Deployment | undefined }> {
-  const { objects, gatewayDeployments, plan } = context;
+  const { objects, observed, gatewayDeployments, plan } = context;
   const awaitsStores = gatewayDeployments?.main === undefined && ![...objects.pods.store.values()].some(isRheaReady);
   if (gatewayDeployments === undefined || awaitsStores) return { blocked: [], main: undefined };
   const { main, canary } = gatewayDeployments;
-  const target = isRolloutPersisted ? gatewayTargetOf(plan.rollout) : undefined;
+  const target = isRolloutPersisted ? gatewayTargetOf(plan.rollout, observed.gateways) : undefined;
   let applied = main?.live;
   const ofMain = await attempt(gatewayName(objects.identity), async () => {
     const settings = settingsOf(target?.main ?? "unchanged", main, context);
@@ -89,7 +90,7 @@ function replicasOf(
   const replicas = present === 0 ? initial : present;
   if (autoscale === "External") return { replicas };
   const pods = typeof observed.gateways === "object" ? observed.gateways.pods : [];
-  const isZonal = service.trafficDistribution !== "None";
+  const isZonal = trafficDistributionOf({ service }, observed.gateways) !== "None";
   const scale = scaleGateways({
     autoscale,
     replicas,

@@ -60,6 +60,7 @@ function setUp() {
       reconcilerState,
       objects: api.objects(),
       writer: api.writer,
+      observed: {},
       plan: { mode },
       times: { nowMs: 0, wallMs: 0 },
     }) as ReconcileContext;
@@ -197,6 +198,24 @@ describe("spec.gateway", () => {
     assert.ok(typeof gateways === "object" && gateways.isRejected);
     Object.assign(api.kube, { find: () => Promise.reject(new RheaError("UNAVAILABLE", "timeout")) });
     assert.equal((await observe()).gateways, "unknown");
+  });
+
+  it("rejects no change for a dry run that times out", async () => {
+    const { api, sync, observe } = setUp();
+    await sync();
+    api.edit(CLUSTERS, "demo", { spec: { gateway: { resources: { limits: { memory: "1Gi" } } } } });
+    Object.assign(api.kube, { create: () => Promise.reject(new RheaError("UNAVAILABLE", "timeout")) });
+    const { blocked, outdated } = await observe();
+    assert.deepEqual([blocked, typeof outdated], [[], "string"]);
+  });
+
+  it("stays ready while an external autoscaler's new gateways start", async () => {
+    const { api, sync } = setUp();
+    await sync({ gateway: { autoscale: { mode: "External" } } });
+    api.edit(RESOURCES.deployments, NAME, { spec: { replicas: 3 } });
+    await sync();
+    api.edit(RESOURCES.deployments, NAME, { status: { replicas: 3, updatedReplicas: 3, readyReplicas: 1 } });
+    assert.equal((await sync()).unready, undefined);
   });
 
   it("leaves the replicas to an external autoscaler, through a change and except for a suspension", async () => {

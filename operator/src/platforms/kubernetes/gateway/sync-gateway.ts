@@ -2,8 +2,9 @@
 import type { DesiredGateway } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES, type KubeObject, type Resource, type Secret } from "../../../kube/index.js";
-import type { Blocked } from "../../../plan/index.js";
+import { trafficDistributionOf, type Blocked } from "../../../plan/index.js";
 import {
+  CANARY_LABEL,
   buildGatewayDisruptionBudget,
   buildGatewayNetworkPolicy,
   buildGatewayService,
@@ -58,7 +59,7 @@ export async function syncGateway(context: ReconcileContext, isRolloutPersisted:
   const status = {
     url: `https://${gatewayHost(identity)}`,
     audience: tokenAudience(identity),
-    readyReplicas: pods.filter(isRheaReady).length,
+    readyReplicas: pods.filter((pod) => isRheaReady(pod) && pod.metadata?.labels?.[CANARY_LABEL] === undefined).length,
     ...defined({ replicas: main?.spec?.replicas }),
   };
   // A rejected write explains more than the rollout that it prevents, and a failed read is reported already.
@@ -81,11 +82,15 @@ async function applyGateway(
     object: T,
     isWanted = true,
   ) => ensureOrDelete(isWanted, cache.store, cache.resource, object, writer);
+  const service = {
+    ...gateway.service,
+    trafficDistribution: trafficDistributionOf(gateway, context.observed.gateways),
+  };
   const { users = [], teams } = objects.object.spec;
   const hasAccounts = teams !== undefined || users.some(({ serviceAccounts = [] }) => serviceAccounts.length > 0);
   return [
     ...(await syncUsersSecrets(context, secrets)),
-    ...(await ensure(services, buildGatewayService(identity, gateway, kubernetesMinor(context)))),
+    ...(await ensure(services, buildGatewayService(identity, { ...gateway, service }, kubernetesMinor(context)))),
     ...(await ensure(poddisruptionbudgets, buildGatewayDisruptionBudget(identity))),
     ...(await ensure(networkpolicies, buildGatewayNetworkPolicy(identity, desired), desired.networkPolicy.isEnabled)),
     ...(await attempt(name, async () => {

@@ -53,7 +53,8 @@ describe("a job's message in a condition", () => {
 
   it("lets a restore wait for volumes that grow, and changes no other job", () => {
     const restoreFrom = { source: { s3: { url: "s3://bucket" } } };
-    const timeoutWith = (storage: object) => clusterRestoreJob({ restoreFrom, stores: { storage } })?.flags["timeout"];
+    const timeoutWith = (storage: object) =>
+      clusterRestoreJob({ restoreFrom, stores: { replicas: 3, storage } })?.flags["timeout"];
     assert.deepEqual([timeoutWith({}), timeoutWith({ maxSize: "80Gi" })], [undefined, "10m"]);
   });
 

@@ -114,7 +114,7 @@ export function clusterRestoreJob(
     "revision-margin": restoreFrom?.revisionMargin,
     "sequence-margin": restoreFrom?.sequenceMargin,
     // Its writes may outrun an expansion, and it waits only this long for a full disk.
-    ...(stores?.storage?.maxSize !== undefined && { timeout: "10m" }),
+    ...(stores.storage?.maxSize !== undefined && { timeout: "10m" }),
   };
   return { kind: "restore", location, flags, ...pod };
 }

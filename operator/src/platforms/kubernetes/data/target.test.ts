@@ -64,7 +64,7 @@ describe("a RheaData that is applied together with its namespace", () => {
     fixture.api.edit(CLUSTERS, "demo", { spec: { teams: TEAMS } });
     const events: string[] = [];
     const record = ({ type, reason }: { type: string; reason: string }) => void events.push(`${type} ${reason}`);
-    const kube = { ...deps.kube, applyStatus: () => Promise.resolve({}) };
+    const kube = Object.assign(deps.kube, { applyStatus: () => Promise.resolve({}) });
     const own = { kube, teams: fixture.teams, rng: createRandom(1), logger: silentLogger, isLeader: () => true };
     for (const clusterName of ["demo", "missing"]) {
       const spec = { clusterName, clusterNamespace: "ns", prefix: "new/" };

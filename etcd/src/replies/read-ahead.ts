@@ -7,7 +7,7 @@ import type { Version } from "../state/key-index.js";
 import { prefetchBatches, weightOfRows, type VersionPrefetcher } from "../state/version-prefetcher.js";
 
 /** No further batch is begun while this much is held. */
-export const READ_AHEAD_WEIGHT = 1 << 20;
+const READ_AHEAD_WEIGHT = 1 << 20;
 
 export interface Batch {
   readonly versions: readonly Version[];

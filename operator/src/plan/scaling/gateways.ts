@@ -94,8 +94,7 @@ export function trafficDistributionOf(
   gateways: Observed["gateways"],
 ): NonNullable<DesiredGateway["service"]["trafficDistribution"]> {
   const pods = typeof gateways === "object" ? gateways.pods : [];
-  const ready = pods.filter(({ process }) => process.kind === "running" && process.isReady === true);
-  const zones = [...Map.groupBy(ready, ({ zone }) => zone).values()];
+  const zones = [...Map.groupBy(pods.filter(isReady), ({ zone }) => zone).values()];
   const isRedundant = zones.length > 1 && zones.every(({ length }) => length > 1);
   return service.trafficDistribution ?? (isRedundant ? "PreferSameZone" : "None");
 }

@@ -20,6 +20,8 @@ export function pinOrRemove(cluster: SimCluster): void {
   const storeId = pinStoreOf(cluster);
   if (regionId === undefined || storeId === 0) return;
   const kind = random.chance(0.7) ? "add-learner" : "remove-peer";
+  // The peer may be a voter, and a region with two voters does not survive the loss of a disk.
+  if (kind === "remove-peer" && cluster.stores().some(({ mayBeLost }) => mayBeLost)) return;
   admin.addOperation({ kind, regionId, storeId }, { timeoutMs: 1_000 }).then(
     () => count(kind),
     () => count(`${kind}Refused`),

@@ -7,7 +7,7 @@ import asyncio
 import sys
 from contextlib import suppress
 
-from rheakv import AsyncClient, Check, CompactedError, ConditionFailedError, Entry, LeaseLostError
+from rheakv import AsyncClient, Check, CompactedError, ConditionFailedError, Entry, LeaseLostError, OutcomeUnknownError
 
 
 async def run(kv: AsyncClient, job: Entry, worker: str) -> None:
@@ -25,7 +25,8 @@ async def main(url: str, worker: str) -> None:
             keys = {entry.key for entry in entries}
             jobs = [entry for entry in entries if entry.key.startswith("queue/jobs/")]
             free = [job for job in jobs if job.key.replace("jobs", "claims", 1) not in keys]
-            with suppress(ConditionFailedError, LeaseLostError, CompactedError):
+            # After an unknown outcome, the next list shows what has happened, and a claim that is left expires.
+            with suppress(ConditionFailedError, LeaseLostError, CompactedError, OutcomeUnknownError):
                 if free:
                     await run(kv, free[0], worker)
                 else:

@@ -62,7 +62,7 @@ describe("transactions on processes that are killed", function () {
     await cluster.close();
   });
 
-  it("are strictly serializable, keep the bank's total, and leave no key locked @long", async () => {
+  it("are strictly serializable, keep the bank's total, and leave no key locked", async () => {
     const clock = { monotonicMs: () => performance.now(), wallMs: () => Date.now() };
     const padding = (element: number) => paddingOf(String(element), PADDING_BYTES);
     const workload = new TransactionWorkload({ prefixes: PREFIXES, clock, choose: random.int, paddingOf: padding });

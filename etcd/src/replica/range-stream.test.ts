@@ -8,10 +8,10 @@ const COMPACTED = "11 etcdserver: mvcc: required revision has been compacted";
 const KEYS = keysUpTo(600);
 const VALUE = "v".repeat(8_000);
 
-/** A keyspace of 4.8 MB, whose rows are no longer in memory. */
-async function filled(): Promise<Rig> {
+/** A keyspace with 8 kB for each key, whose rows are no longer in memory. */
+async function filled(keys = KEYS): Promise<Rig> {
   const rig = await Rig.start();
-  await rig.at(1).fill(KEYS, VALUE);
+  await rig.at(1).fill(keys, VALUE);
   await rig.time.advance(5_000);
   return rig;
 }
@@ -69,7 +69,7 @@ describe("RangeStream", () => {
 
   for (const storeId of [1, 4])
     it(`waits for a slow client at store ${storeId} in bounded memory, and stays at its revision @slow`, async () => {
-      const rig = await filled();
+      const rig = await filled(keysUpTo(2_500)); // five times the bound on memory
       const before = await rig.at(1).must("Range", ALL);
       const call = await stalled(rig, storeId);
       const { responses } = rig.peer(1).replica.tenant.budgets;

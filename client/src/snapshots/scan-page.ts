@@ -1,7 +1,7 @@
 /**
  * `scanPage`: a scan in pages that needs no state in the client. For the first page, the stores pin an engine snapshot
  * of each region, all of one instant. The cursor names those pins, and each later page renews their leases. They are
- * released after the last page, or expire if the reader stops early.
+ * released after the last page, or expire if the reader stops early. A short scan within a region needs no pin.
  */
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { PACKED_ROWS, RangeDigest } from "@rhea/proto";
@@ -24,6 +24,8 @@ import { startRecording, type SnapshotScanOptions } from "./snapshot.js";
 
 const DEFAULT_LIMIT = 1_000;
 const PAGE_BYTES = 4 << 20;
+/** The rows to read before pinning, in case they are all. A longer scan reads them twice. */
+const UNPINNED_ROWS = 256;
 /** How long a last page can be asked for again, in case it was lost on its way to the reader. */
 const RELEASE_DELAY_MS = 5_000;
 
@@ -101,14 +103,28 @@ function pageOf(
   };
 }
 
+/** One more row than `rows` tells whether another page follows. */
+function requestOf(plan: PagePlan, scan: PagedScan, range: Range, rows: number): ScanPlan {
+  const withVersions = plan.withVersions || scan.summary !== null;
+  return { ...plan, start: range.start, end: range.end, withVersions, isReverse: scan.reverse, limit: rows + 1 };
+}
+
+/** The scan's only page, if one read returns all that the caller wants. One read is always of one instant. */
+async function readSinglePage(call: ReadCall, plan: PagePlan, scan: PagedScan): Promise<ScanPage | undefined> {
+  const read = await readCurrentPage(call, requestOf(plan, scan, scan, Math.min(plan.limit, UNPINNED_ROWS)), true);
+  const visible = read.rows.visibleTo(new ExpiryGroups());
+  const rows = visible.take(plan.limit, PAGE_BYTES);
+  const hasMore = rows.length < visible.length;
+  const isComplete = hasMore ? rows.length === plan.remaining : read.rest === undefined;
+  return isComplete ? pageOf(call.ctx, plan, scan, [rows], hasMore) : undefined;
+}
+
 async function readPage(call: ReadCall, plan: PagePlan, scan: PagedScan, from: Range | undefined): Promise<ScanPage> {
   const { parts } = scan;
-  const withVersions = plan.withVersions || scan.summary !== null;
   const [taken, groups] = [new Array<PageRows>(), new ExpiryGroups()];
   let [rowsLeft, bytesLeft] = [plan.limit, PAGE_BYTES];
   for (let range = from; range !== undefined;) {
-    // One more row tells whether another page follows.
-    const request = { ...plan, ...range, withVersions, isReverse: scan.reverse, limit: rowsLeft + 1 };
+    const request = requestOf(plan, scan, range, rowsLeft);
     const read: Page = await (parts.length > 0
       ? readPageAt(call, parts, request)
       : readCurrentPage(call, request, false));
@@ -127,11 +143,15 @@ async function firstPage(call: ReadCall, plan: PagePlan, options: ScanPageOption
   if (forWatch && !consistent) throw new RheaError("INVALID_ARGUMENT", "option forWatch needs consistent pages");
   const range = { start: plan.start, end: plan.end };
   const summary = options.forTransaction === true ? new RangeDigest().summary() : null;
+  const scan = { ...range, parts: [], reverse, forWatch, summary };
   await startRecording(call, range, options);
+  // A watch's position comes from the cut.
+  const only = consistent && !forWatch ? await readSinglePage(call, plan, scan) : undefined;
+  if (only !== undefined) return only;
   const parts = consistent ? await takeCut(call, range, true) : [];
   let page: ScanPage | undefined;
   try {
-    page = await readPage(call, plan, { ...range, parts, reverse, forWatch, summary }, range);
+    page = await readPage(call, plan, { ...scan, parts }, range);
     return page;
   } finally {
     if (page?.cursor === undefined) void releasePins(call.ctx, parts);

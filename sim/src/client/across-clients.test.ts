@@ -62,7 +62,8 @@ describe("scanPage @slow", () => {
       await time.advance(3_000);
       // Each pin is charged for this value while it is not flushed, so that two rounds exceed the limit.
       await time.finish(client.put("a4", Buffer.alloc(512 << 10)));
-      const beforeFlush = { prefix: "a", limit: 1, timeoutMs: 90 };
+      // A page for a watch pins before it reads. Any other reads first, which starts the flush.
+      const beforeFlush = { prefix: "a", limit: 1, timeoutMs: 90, forWatch: true };
       const startedPages = Array.from({ length: 50 }, () => client.scanPage(beforeFlush));
       assert.deepEqual(new Set((await time.finish(Promise.all(startedPages))).flatMap(rowsOf)), new Set(["a1=1"]));
     }

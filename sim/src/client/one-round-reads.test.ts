@@ -40,11 +40,22 @@ describe("a read of one round trip @slow", () => {
       () => client.multiGet(["a", "b"]),
       () => client.scan(),
       () => client.reverseScan(),
+      () => client.scanPage(),
+      () => client.scanPage({ limit: 1, forTransaction: true }),
     ];
     for (const read of reads) {
       const { skipped, asked, tookMs } = await watch(read);
       assert.deepEqual({ skipped, asked, tookMs }, { skipped: [true], asked: [3], tookMs: TRIP_MS });
     }
+  });
+
+  it("serves the first keys of a longer list, unless the caller may return for more", async () => {
+    const { client, stores, watch } = await makeReader();
+    await stores.write(["b", "c"], "0");
+    const last = await watch(() => client.scanPage({ remaining: 2 }));
+    assert.deepEqual([last.result.entries.length, last.result.cursor, last.tookMs], [2, undefined, TRIP_MS]);
+    const first = await watch(() => client.scanPage({ limit: 2 }));
+    assert.deepEqual([first.result.entries.length, typeof first.result.cursor, stores.pins], [2, "string", 1]);
   });
 
   it("is not used by reads that may be stale or that prefer a replica", async () => {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"runtime"
@@ -87,7 +88,7 @@ func (q *queue) attempt(ctx context.Context, r *request, limit time.Duration) ou
 		if left := limit - q.sinceSent(next); left > 0 {
 			timer.Reset(left)
 		} else {
-			return q.abandon(next, context.DeadlineExceeded)
+			return q.abandon(next, fmt.Errorf("no answer within %v: %w", limit.Round(time.Millisecond), context.DeadlineExceeded))
 		}
 	}
 }
@@ -139,6 +140,7 @@ func (q *queue) abandon(c *call, cause error) outcome {
 		b.cancel()
 		<-b.done
 	}
+	cause = fmt.Errorf("%s: %w", q.client.endpoint(b.turn), cause)
 	return outcome{failure: connectionError(cause, !isLast || b.maybeSent), turn: b.turn}
 }
 

@@ -26,7 +26,7 @@ type Lease struct {
 
 	mutex      sync.Mutex
 	validUntil time.Time
-	failure    error // of the last renewal
+	failure    error // of the last attempt to renew
 }
 
 // trusted leaves 5% for clocks that run at different rates.
@@ -47,6 +47,7 @@ func (l *Lease) start(ctx context.Context) error {
 			break
 		}
 	}
+	l.failure = nil
 	go l.keepRenewing()
 	go func() {
 		for l.Err() == nil {
@@ -63,6 +64,20 @@ func (l *Lease) remaining() time.Duration {
 }
 
 func (l *Lease) untilRenewal() time.Duration { return l.remaining() - trusted(l.ttl) + l.ttl/3 }
+
+// renewal is safe to repeat.
+func (l *Lease) renewal(method, route, key string) *request {
+	r := keyRequest(method, route, key)
+	r.once, r.lease = false, l
+	return r
+}
+
+// setFailure lets Err name the cause while a renewal is still being retried.
+func (l *Lease) setFailure(failure error) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	l.failure = failure
+}
 
 func (l *Lease) keepRenewing() {
 	for failures := 0; ; {
@@ -142,7 +157,7 @@ func (c *Client) KeepAlive(ctx context.Context, key string, value []byte, ttl ti
 	unchanged := IfVersion(version)
 	lease := &Lease{client: c, name: fmt.Sprintf("key %q", key), ttl: ttl, validUntil: write.sent.Add(trusted(ttl))}
 	lease.renew = func(ctx context.Context) (time.Time, error) {
-		r := renewal("POST", "renew", key)
+		r := lease.renewal("POST", "renew", key)
 		unchanged(r)
 		WithTTL(ttl).apply(r)
 		_, err := c.do(ctx, r)

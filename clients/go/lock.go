@@ -135,7 +135,7 @@ func (c *Client) acquire(ctx context.Context, name string, ttl time.Duration, ou
 	lease := &Lease{client: c, name: fmt.Sprintf("lock %q", name), ttl: ttl, validUntil: granted.validUntil(r)}
 	lease.renew = func(ctx context.Context) (time.Time, error) {
 		var renewed grant
-		r := renewal("PUT", "locks", name)
+		r := lease.renewal("PUT", "locks", name)
 		r.result = &renewed
 		r.query.Set("handle", granted.Handle)
 		r.query.Set("leaseMs", formatMs(ttl))

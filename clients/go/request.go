@@ -36,9 +36,9 @@ type request struct {
 	query        url.Values
 	header       http.Header
 	body         []byte
-	result       any  // receives a JSON response
-	isBatched    bool // or else it is an HTTP request of its own
-	isRenewal    bool
+	result       any           // receives a JSON response
+	isBatched    bool          // or else it is an HTTP request of its own
+	lease        *Lease        // set for its renewal
 	once         bool          // a write that must not be applied twice
 	wait         time.Duration // how long the gateway may hold the request
 	refusal      *Error        // if set, it is not sent
@@ -65,13 +65,6 @@ func newRequest(method, path string) *request {
 func keyRequest(method, route, key string) *request {
 	r := newRequest(method, route)
 	r.key, r.hasKey, r.isBatched = key, true, true
-	return r
-}
-
-// renewal is safe to repeat.
-func renewal(method, route, key string) *request {
-	r := keyRequest(method, route, key)
-	r.once, r.isRenewal = false, true
 	return r
 }
 
@@ -107,13 +100,17 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 	defer cancel()
 	ctx, stop := c.untilClosed(ctx)
 	defer stop()
-	limit := attemptLimit(ctx) + r.wait
+	limit, started := attemptLimit(ctx)+r.wait, time.Now()
 	var last *Error
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		if !r.unknown {
 			r.sent = time.Now()
 		}
-		result := c.attempt(ctx, r, limit)
+		thisLimit := limit
+		if r.lease != nil {
+			thisLimit = renewalLimit(ctx, started, limit)
+		}
+		result := c.attempt(ctx, r, thisLimit)
 		failure := result.failure
 		if failure == nil || failure.outcome == outcomeFinal {
 			c.login.accept()
@@ -147,7 +144,13 @@ func (c *Client) retry(ctx context.Context, r *request) (_ *response, err error)
 		if ctx.Err() == nil || last == nil {
 			last = failure
 		}
+		if r.lease != nil {
+			r.lease.setFailure(last)
+		}
 		sleep(ctx, max(backoff(attempt), failure.retryAfter))
+		if r.lease != nil && ctx.Err() == nil && failure.Status != http.StatusTooManyRequests {
+			c.connections.closeIdle() // behind one address, only a new connection can reach another gateway
+		}
 	}
 	failure := interrupted(ctx, last)
 	failure.MaybeApplied = r.unknown
@@ -159,7 +162,7 @@ func (c *Client) attempt(ctx context.Context, r *request, limit time.Duration) (
 		r.prepare()
 	}
 	switch {
-	case r.isRenewal:
+	case r.lease != nil:
 		result = c.renewals.attempt(ctx, r, limit)
 	case r.isBatched:
 		result = c.calls.attempt(ctx, r, limit)
@@ -207,7 +210,7 @@ func (c *Client) attemptAlone(ctx context.Context, r *request, limit time.Durati
 func (c *Client) open(ctx context.Context, r *request, turn uint64) (*http.Response, *Error) {
 	var connections atomic.Int32
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections.Add(1) }})
-	target := c.endpoints[turn%uint64(len(c.endpoints))] + r.target()
+	target := c.endpoint(turn) + r.target()
 	outgoing, err := http.NewRequestWithContext(ctx, r.method, target, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, invalid("%v", err)
@@ -249,6 +252,8 @@ func (c *Client) open(ctx context.Context, r *request, turn uint64) (*http.Respo
 	}
 	return nil, failure
 }
+
+func (c *Client) endpoint(turn uint64) string { return c.endpoints[turn%uint64(len(c.endpoints))] }
 
 // failOver moves on to the next endpoint, once for all the requests that have failed on this one.
 func (c *Client) failOver(turn uint64, failure *Error) {
@@ -306,6 +311,17 @@ func attemptLimit(ctx context.Context) time.Duration {
 		return idleLimit
 	}
 	return min(max(time.Until(deadline)/5*2, time.Second), idleLimit)
+}
+
+// renewalLimit keeps the attempts short in the first half of a renewal's time, because behind one address each of them
+// may reach the same gateway that hangs. The second half has the usual limit, for a cluster that is merely slow.
+func renewalLimit(ctx context.Context, started time.Time, usual time.Duration) time.Duration {
+	deadline, _ := ctx.Deadline()
+	total := deadline.Sub(started)
+	if short := max(total/16, time.Second); time.Since(started)+short <= total/2 {
+		return min(short, usual)
+	}
+	return usual
 }
 
 // backoff grows from about 20 ms to about 1 s.

@@ -10,6 +10,7 @@ import sys
 import threading
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from http import HTTPStatus
 from itertools import count
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
@@ -47,6 +48,16 @@ def backoff(failures: int) -> float:
 def attempt_limit(deadline: float) -> float:
     """Leaves time to try another gateway if one hangs."""
     return min(max((deadline - now()) * 0.4, 1), IDLE_LIMIT)
+
+
+def renewal_limit(started: float, deadline: float, usual: float) -> float:
+    """Short in the first half of a renewal's time, and then as usual, for a cluster that is merely slow.
+
+    Behind one address, each attempt may reach the same gateway that hangs.
+    """
+    total = deadline - started
+    short = max(total / 16, 1)
+    return min(short, usual) if now() - started + short <= total / 2 else usual
 
 
 class Gateways:
@@ -100,9 +111,11 @@ class Gateways:
         finally:
             request.end()
 
-    async def resume(self, request: Request, deadline: float) -> Reply:
+    async def resume(
+        self, request: Request, deadline: float, on_failure: Callable[[RheaError], None] | None = None
+    ) -> Reply:
         """Sends the request until it has a final answer or the deadline passes. It can be resumed until its `end`."""
-        limit = attempt_limit(deadline - request.wait) + request.wait
+        usual, started = attempt_limit(deadline - request.wait) + request.wait, now()
         if self._traceparent and SENDABLE.fullmatch(traceparent := self._traceparent() or ""):
             request.headers["traceparent"] = traceparent
         last: Failure | None = None
@@ -110,6 +123,7 @@ class Gateways:
             if self.pool.is_over() or now() >= deadline:
                 error, is_refused = self.gave_up(last), False
                 break
+            limit = renewal_limit(started, deadline, usual) if request.kind == "renewal" else usual
             if (reply := await self._attempt(request, limit, deadline)).is_success:
                 self.login.accept()
                 return reply
@@ -131,7 +145,11 @@ class Gateways:
                 break
             if last is None or now() < deadline:
                 last = failure
+                if on_failure:
+                    on_failure(failure.error)
             await self.sleep(min(max(backoff(failures), failure.retry_after), deadline - now()))
+            if request.kind == "renewal" and reply.status != HTTPStatus.TOO_MANY_REQUESTS:
+                self.pool.close_idle(now())  # behind one address, only a new connection can reach another gateway
         if request.identity and request.sends and not is_refused:
             raise with_unknown_outcome(error) from error.__cause__
         raise error

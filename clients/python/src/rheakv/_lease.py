@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 
 from ._errors import ConditionFailedError, LeaseLostError, RheaError
 from ._gateways import Config, Gateways, backoff, logger
-from ._request import Request
+from ._request import Reply, Request
 from ._runtime import now
 from ._values import Data
 
@@ -64,6 +64,17 @@ class Lease(ABC):
     @abstractmethod
     def _removal(self) -> Request: ...
 
+    async def _send_renewal(self, request: Request, deadline: float) -> Reply:
+        """Notes each failed attempt, because `held` may have to name the cause before the call has ended."""
+
+        def note(failure: RheaError | None) -> None:
+            self._failure = failure
+
+        request.kind = "renewal"
+        reply = await self._gateways.resume(request, deadline, note)
+        note(None)
+        return reply
+
     def _end(self, loss: RheaError | None) -> None:
         if not self._ends:
             self._ends.append(loss)
@@ -110,7 +121,7 @@ class Lease(ABC):
                     await self._gateways.sleep(min(backoff(failures), self._valid_until - now()), self._wake_renewer)
                 else:
                     if self.held:
-                        self._valid_until, self._failure, failures = valid_until, None, 0
+                        self._valid_until, failures = valid_until, 0
         except Exception as error:
             self._end(LeaseLostError(self._lost_code, f"{self._name!r} cannot be renewed: {error!r}"))
         if self._on_lost is not None:

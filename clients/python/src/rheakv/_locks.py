@@ -33,9 +33,8 @@ class LiveKey(Lease):
 
     async def _renew(self, deadline: float) -> float:
         request = Request.on_key("POST", "renew", self._name, ttlMs=to_ms(self._ttl)).only_if(self.version)
-        request.kind = "renewal"
         try:
-            await self._gateways.send(request, deadline)
+            await self._send_renewal(request, deadline)
         except RheaError as error:
             if error.code in ("NOT_FOUND", "CONDITION_FAILED"):
                 raise LeaseLostError(self._lost_code, f"{self._name!r} was deleted or overwritten") from None
@@ -62,8 +61,7 @@ class Lock(Lease):
 
     async def _renew(self, deadline: float) -> float:
         request = Request.on_key("PUT", "locks", self._name, handle=self._handle, leaseMs=to_ms(self._ttl))
-        request.kind = "renewal"
-        renewed = await self._gateways.send(request, deadline)
+        renewed = await self._send_renewal(request, deadline)
         return request.sent + int(renewed.json["validMs"]) / 1000
 
     def _removal(self) -> Request:

@@ -53,6 +53,8 @@ export const CREATED_EMPTY_ANNOTATION = "rheakv.io/made-empty-for";
 export const REQUESTED_SIZE_ANNOTATION = "rheakv.io/requested-size";
 /** When the operator last expanded a claim because it was filling, in RFC 3339. */
 export const EXPANDED_AT_ANNOTATION = "rheakv.io/expanded-at";
+/** The size that it requested then. */
+export const EXPANDED_TO_ANNOTATION = "rheakv.io/expanded-to";
 export const REQUESTED_CLASS_ANNOTATION = "rheakv.io/requested-class";
 /** Its value if the spec named no class. No StorageClass can have this name. */
 export const DEFAULT_CLASS = "(default)";

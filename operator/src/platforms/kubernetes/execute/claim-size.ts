@@ -2,12 +2,13 @@
  * The sizes of bound claims: how they follow the spec, and how far the spec may be lowered.
  *
  * A volume never shrinks. A claim's request is lowered only to back out of an unfinished expansion, and only if it
- * still equals the operator's own request in REQUESTED_SIZE_ANNOTATION, so a size that a user raised by hand stays.
+ * still equals the operator's own request in an annotation, so a size that a user raised by hand stays. The expansion of
+ * a filling volume is lowered to `maxSize`, and any other to `size`.
  */
 import { quantityBytes } from "@rhea/resources";
-import type { RheaClusterStatus } from "../../../api/index.js";
+import type { DesiredStorage, RheaClusterStatus } from "../../../api/index.js";
 import type { PersistentVolumeClaim, StorageClass } from "../../../kube/index.js";
-import { REQUESTED_SIZE_ANNOTATION, claimName, type Component } from "../../../specs/index.js";
+import { EXPANDED_TO_ANNOTATION, REQUESTED_SIZE_ANNOTATION, claimName, type Component } from "../../../specs/index.js";
 import type { ClusterObjects } from "../observe/cluster-objects.js";
 
 export function requestOf(claim: PersistentVolumeClaim): string {
@@ -55,30 +56,35 @@ type Resize =
 /** Decides how a claim's request follows the spec. The API server accepts changes to bound claims only. */
 export function resizeOf(
   claim: PersistentVolumeClaim,
-  wanted: string,
+  { size, maxSize = size }: Pick<DesiredStorage, "size" | "maxSize">,
   classes: ReadonlyMap<string, StorageClass>,
 ): Resize {
+  if (claim.status?.phase !== "Bound") return { kind: "none" };
   const now = requestOf(claim);
-  const [nowBytes, wantedBytes] = [quantityBytes(now), quantityBytes(wanted)];
-  if (claim.status?.phase !== "Bound" || wantedBytes === nowBytes) return { kind: "none" };
-  const patch = {
-    metadata: { annotations: { [REQUESTED_SIZE_ANNOTATION]: wanted } },
-    spec: { resources: { requests: { storage: wanted } } },
-  };
-  if (wantedBytes > nowBytes) {
+  const nowBytes = quantityBytes(now);
+  const patchOf = (annotation: string, storage: string) => ({
+    metadata: { annotations: { [annotation]: storage } },
+    spec: { resources: { requests: { storage } } },
+  });
+  if (quantityBytes(size) > nowBytes) {
     const className = claim.spec?.storageClassName ?? "";
-    if (classes.get(className)?.allowVolumeExpansion === true) return { kind: "grow", patch };
+    if (classes.get(className)?.allowVolumeExpansion === true)
+      return { kind: "grow", patch: patchOf(REQUESTED_SIZE_ANNOTATION, size) };
     return {
       kind: "impossible",
-      why: `its volume has ${now}, wanted ${wanted}, and StorageClass ${className} does not allow expansion: set allowVolumeExpansion: true on it, or drain the stores one by one to replace them`,
+      why: `its volume has ${now}, wanted ${size}, and StorageClass ${className} does not allow expansion: set allowVolumeExpansion: true on it, or drain the stores one by one to replace them`,
     };
   }
+  const own = [
+    { annotation: EXPANDED_TO_ANNOTATION, field: "maxSize", limit: maxSize },
+    { annotation: REQUESTED_SIZE_ANNOTATION, field: "size", limit: size },
+  ].find(({ annotation }) => quantityBytes(claim.metadata?.annotations?.[annotation] ?? "0") === nowBytes);
   const granted = grantedSize(claim);
-  const isRaisedByHand = quantityBytes(claim.metadata?.annotations?.[REQUESTED_SIZE_ANNOTATION] ?? "0") !== nowBytes;
-  if (isRaisedByHand || granted === now) return { kind: "none" };
-  if (wantedBytes > quantityBytes(granted)) return { kind: "lower", patch };
+  if (own === undefined || granted === now || quantityBytes(own.limit) >= nowBytes) return { kind: "none" };
+  if (quantityBytes(own.limit) > quantityBytes(granted))
+    return { kind: "lower", patch: patchOf(own.annotation, own.limit) };
   return {
     kind: "impossible",
-    why: `its claim still requests ${now}, and Kubernetes can only lower that to more than its capacity: set a size above ${granted}, or replace the member`,
+    why: `its claim still requests ${now}, and Kubernetes can only lower that to more than its capacity: set a ${own.field} above ${granted}, or replace the member`,
   };
 }

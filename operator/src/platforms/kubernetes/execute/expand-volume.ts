@@ -1,13 +1,12 @@
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "../../../kube/index.js";
-import { EXPANDED_AT_ANNOTATION, claimName } from "../../../specs/index.js";
+import { EXPANDED_AT_ANNOTATION, EXPANDED_TO_ANNOTATION, claimName } from "../../../specs/index.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { formatTime } from "../times.js";
 import { isRejection } from "./refusals.js";
 
 /**
- * Raises the request of a store's data claim, and remembers a refusal for the planner. REQUESTED_SIZE_ANNOTATION stays
- * as it is, so that `resizeOf` keeps the new request as it keeps one that was raised by hand.
+ * Raises the request of a store's data claim, and remembers a refusal for the planner.
  *
  * @throws {RheaError} the API server's error
  */
@@ -24,7 +23,7 @@ export async function expandVolume(
   if (claim === undefined) return;
   try {
     await writer.patch(RESOURCES.persistentVolumeClaims, claim, {
-      metadata: { annotations: { [EXPANDED_AT_ANNOTATION]: formatTime(times.wallMs) } },
+      metadata: { annotations: { [EXPANDED_AT_ANNOTATION]: formatTime(times.wallMs), [EXPANDED_TO_ANNOTATION]: size } },
       spec: { resources: { requests: { storage: size } } },
     });
     reconcilerState.refusedExpansions.delete(name);

@@ -6,6 +6,7 @@
  * deleted. No data can be lost by that: only claims that the operator created empty and that were never bound qualify.
  */
 import { RheaError } from "@rhea/common";
+import { isNearlyFull } from "@rhea/proto";
 import { quantityBytes } from "@rhea/resources";
 import type { DesiredStorage } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
@@ -167,12 +168,13 @@ function grownSize(
 ): string {
   const largest = bound.map(grantedSize).at(-1) ?? size;
   if (quantityBytes(largest) <= quantityBytes(size)) return size;
+  const totalBytes = quantityBytes(maxSize);
   const isOutgrown = (observed.view?.stores ?? []).some(
     ({ space }) =>
-      space !== undefined && space.totalBytes - space.freeBytes + 2 * space.reserveBytes > quantityBytes(maxSize),
+      space && isNearlyFull({ ...space, totalBytes, freeBytes: totalBytes - (space.totalBytes - space.freeBytes) }, 0),
   );
   const hasGrown = bound.some(({ metadata }) => metadata?.annotations?.[EXPANDED_AT_ANNOTATION] !== undefined);
-  return quantityBytes(largest) < quantityBytes(maxSize) || (hasGrown && isOutgrown) ? largest : maxSize;
+  return quantityBytes(largest) < totalBytes || (hasGrown && isOutgrown) ? largest : maxSize;
 }
 
 /** The most that a dead store held, as far as PD knows. */

@@ -67,7 +67,7 @@ export async function syncMembers(
         const served = defined({ servedRevision: volume === "data" ? servedRevisions?.get(name) : undefined });
         const metadata = claimMetadata(objects, component, { name, initialised, ...served }, claim, storage.className);
         const extra = metadataPatch(extraClaimMetadata(objects.identity, storage.metadata), claim.metadata);
-        const resize = resizeOf(claim, storage.size, caches.storageclasses.store);
+        const resize = resizeOf(claim, storage, caches.storageclasses.store);
         if (resize.kind === "impossible") others.push({ object: name, reason: resize.why });
         // Patch the metadata before the size, and separately, because a quota may refuse the size.
         // A policy may refuse every other patch until the claim has the user's labels.

@@ -149,6 +149,13 @@ export { OPENING_PHASES, PROTOCOL_VERSION } from "./store-protocol.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";
-export { RECENT_MOVE_MS, describeRebalancing, isUnderReplicated } from "./replication.js";
+export {
+  RECENT_MOVE_MS,
+  describeRebalancing,
+  isLive,
+  isUnderReplicated,
+  progressOf,
+  type OperationProgress,
+} from "./replication.js";
 export { isLowOnSpace, isNearlyFull, resumeBytes, type VolumeSpace } from "./disk-space.js";
 export { handlerNameProblem, invocationProblem } from "./handler-call.js";

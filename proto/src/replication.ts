@@ -1,8 +1,35 @@
 /** What the operator's status, `rheactl` and the dashboard say of replication, so that their figures agree. */
-import type { RegionHealth } from "../gen/rhea.js";
+import { StepKind, type Operation, type RegionHealth, type StoreInfo } from "../gen/rhea.js";
+import { STORE_REPORT_MS } from "./timing.js";
 
 /** A move that has ended this recently shows that PD is still rebalancing, because it pauses between moves. */
 export const RECENT_MOVE_MS = 10_000;
+
+/** A store counts as failed after this long without a heartbeat. PD waits longer, because it then starts repairs. */
+const HEARTBEAT_TIMEOUT_MS = STORE_REPORT_MS + 3_000;
+
+/** Whether a store counts as serving, by what PD knows of it. */
+export function isLive({
+  connected,
+  diskLost,
+  lastHeartbeatMsAgo,
+}: Pick<StoreInfo, "connected" | "diskLost" | "lastHeartbeatMsAgo">): boolean {
+  return connected && !diskLost && lastHeartbeatMsAgo < HEARTBEAT_TIMEOUT_MS;
+}
+
+/** How far one of PD's operations has come, and what it moves. */
+export interface OperationProgress {
+  readonly isRunning: boolean;
+  readonly succeeded: boolean;
+  readonly finishedMsAgo: number;
+  /** The store that it takes a peer off, which makes it a move; otherwise 0. */
+  readonly fromStoreId: number;
+}
+
+export function progressOf({ state, finishedMsAgo, steps }: Operation): OperationProgress {
+  const fromStoreId = steps.find(({ kind }) => kind === StepKind.REMOVE_PEER)?.peer?.storeId ?? 0;
+  return { isRunning: state === "running", succeeded: state === "succeeded", finishedMsAgo, fromStoreId };
+}
 
 /**
  * Whether a region has fewer healthy voters or learners than it should. A move adds a peer before it removes one, so it
@@ -18,13 +45,14 @@ export function isUnderReplicated(
 /**
  * Says how far rebalancing has come; undefined unless PD is moving regions.
  *
- * @param moves PD's running and finished operations that take a peer off a store
+ * @param operations PD's running and finished ones
  * @param regionCounts of each store that is not a tombstone
  */
 export function describeRebalancing(
-  moves: readonly { readonly isRunning: boolean; readonly succeeded: boolean; readonly finishedMsAgo: number }[],
+  operations: readonly OperationProgress[],
   regionCounts: readonly number[],
 ): string | undefined {
+  const moves = operations.filter(({ fromStoreId }) => fromStoreId !== 0);
   const running = moves.filter(({ isRunning }) => isRunning).length;
   const hasJustMoved = moves.some(({ succeeded, finishedMsAgo }) => succeeded && finishedMsAgo < RECENT_MOVE_MS);
   if (regionCounts.length === 0 || (running === 0 && !hasJustMoved)) return undefined;

@@ -1,12 +1,7 @@
 /** Reads the stores from PD, and applies their liveness to the regions. */
 import type { Admin, CallOptions, StoreInfo } from "@rhea/client";
+import { isLive } from "@rhea/proto";
 import type { RegionSummary } from "./regions.js";
-
-/**
- * A store is shown as failed after this long without a heartbeat. PD waits much longer, because its decision starts
- * repairs.
- */
-const HEARTBEAT_TIMEOUT_MS = 6_000;
 
 export interface StoreScan {
   readonly stores: readonly StoreInfo[];
@@ -20,10 +15,6 @@ export async function scanStores(admin: Admin, options: CallOptions = {}): Promi
   if ((await admin.clusterInfo(options)).awaitsStores) return { stores, awaitsStores: true };
   // The wait may have ended between the two calls.
   return { stores: await admin.stores(options), awaitsStores: false };
-}
-
-export function isLive({ connected, diskLost, lastHeartbeatMsAgo }: StoreInfo): boolean {
-  return connected && !diskLost && lastHeartbeatMsAgo < HEARTBEAT_TIMEOUT_MS;
 }
 
 export function hasQuorumWithout({ replicas }: RegionSummary, isLost: (storeId: number) => boolean): boolean {

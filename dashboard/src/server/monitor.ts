@@ -1,11 +1,12 @@
 /** The server's cached view of the cluster, from which the API routes build their responses. */
 import type { Admin, ClusterInfoResponse, Operation, User, UserUsage } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { isLive } from "@rhea/proto";
 import type { OperatorEvent, OperatorReport, OperatorStatus, RecentEvents, Sample, Status, StoreRow } from "../api.js";
 import { sumRates } from "../cluster/rates.js";
 import { summarizeRegions, type RegionSummary } from "../cluster/regions.js";
 import { scanCluster } from "../cluster/scan.js";
-import { applyLiveness, isLive, scanStores, type StoreScan } from "../cluster/stores.js";
+import { applyLiveness, scanStores, type StoreScan } from "../cluster/stores.js";
 import { Cached, waitBriefly } from "./cached.js";
 import { HeatHistory } from "./heat-history.js";
 import type { DashboardOptions } from "./options.js";

@@ -1,9 +1,10 @@
 /** The stores as the page shows them, and what the loss of some would cost. */
 import { storeStateName, type StoreInfo } from "@rhea/client";
+import { isLive } from "@rhea/proto";
 import type { FailureImpact, StoreRow } from "../api.js";
 import { storeRates } from "../cluster/rates.js";
 import type { RegionSummary } from "../cluster/regions.js";
-import { hasQuorumWithout, isLive } from "../cluster/stores.js";
+import { hasQuorumWithout } from "../cluster/stores.js";
 
 function problemsOf(info: StoreInfo): string[] {
   if (info.diskLost) return ["has lost its disk"];

@@ -2,7 +2,7 @@
  * The planner's input: the platform's records of processes and volumes, and the view polled from the placement driver
  * (PD). Plain data. The planner must not modify it, because platforms reuse a view across reconciles.
  */
-import type { ClusterConfig, ClusterSettingName, Revocation, VolumeSpace } from "@rhea/proto";
+import type { ClusterConfig, ClusterSettingName, OperationProgress, Revocation, VolumeSpace } from "@rhea/proto";
 import type { Component, Revision, Rollout } from "./rollout/record.js";
 
 /** How often a process has ended in its present pod. */
@@ -263,16 +263,11 @@ export interface PdRegion {
 }
 
 /** An operation that PD runs or has run. */
-export interface PdOperation {
+export interface PdOperation extends OperationProgress {
   readonly operationId: number;
   readonly regionId: number;
   readonly kind: string;
   readonly origin: string;
-  readonly isRunning: boolean;
-  readonly succeeded: boolean;
-  readonly finishedMsAgo: number;
-  /** The store from which the operation removes a peer; 0 if there is none. */
-  readonly fromStoreId: number;
   /** Why it was made. */
   readonly reason: string;
 }
@@ -398,6 +393,8 @@ export interface GatewayDeployment {
   readonly isRolledOut: boolean;
   /** Why a pod is missing or not ready, if that is known. */
   readonly problem?: string;
+  /** Since when a ResourceQuota has refused a pod of it. */
+  readonly lacksQuotaSinceMs?: number;
 }
 
 export interface ObservedGateways {

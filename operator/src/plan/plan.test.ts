@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { DesiredCluster } from "../api/resolve.js";
-import type { Observed, ProcessState } from "./observed.js";
+import type { Observed, PdView, ProcessState } from "./observed.js";
 import {
   DISK_LOST,
   KILLED,
@@ -334,6 +334,16 @@ describe("status of a plan", () => {
     );
     assert.equal(conditionOf(seen, "Ready"), "False NotSettled");
     assert.equal(conditionOf(seen, "Available"), "True AllRegionsServe");
+  });
+
+  it("stops counting a frozen store when the dashboard does, before PD takes it for disconnected", () => {
+    const countsWith = (change: Partial<PdView>) => {
+      const stores = [pdStore(0), pdStore(1), pdStore(2, { heartbeatMsAgo: 9_000 })];
+      const { replicas, conditions } = plan(observed({ view: view({ stores, ...change }) }), wanted(), NOW).status;
+      return [replicas, /\d of \d stores serving/.exec(conditions[0]?.message ?? "")?.[0]];
+    };
+    assert.deepEqual(countsWith({}), [2, "2 of 3 stores serving"]);
+    assert.deepEqual(countsWith({ awaitsStores: true }), [3, "3 of 3 stores serving"]);
   });
 
   it("is not Ready before the first region has its peers", () => {

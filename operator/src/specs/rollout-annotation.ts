@@ -94,8 +94,8 @@ function parseGateways(stored: Fields, wanted: PodSettings): GatewayProgress | u
   };
 }
 
-/** `Held` and `Soaking` are decided again in every plan, so their details are not read. */
-function parseState({ phase, member: name, replacing, untilMs, failure: failed }: Fields): RolloutState {
+/** `Held` and `Soaking` are decided again in every plan, so only what keeps a held cluster Ready is read. */
+function parseState({ phase, member: name, reason, replacing, untilMs, failure: failed }: Fields): RolloutState {
   const member = textOf(name);
   const { component, change, cause } = fieldsOf(failed);
   const failure = {
@@ -106,7 +106,9 @@ function parseState({ phase, member: name, replacing, untilMs, failure: failed }
   switch (phase) {
     case "Held":
     case "Soaking":
-      return { phase: "Held", member, reason: "Blocked" };
+      return reason === "MaxUpdated" || reason === "Window"
+        ? { phase: "Held", member, reason, ...defined({ untilMs: numberOf(untilMs) }) }
+        : { phase: "Held", member, reason: "Blocked" };
     case "Updating":
       return { phase, member, ...(textsOf(replacing).length > 0 ? { replacing: textsOf(replacing) } : {}) };
     case "Undoable":

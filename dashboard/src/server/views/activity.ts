@@ -1,5 +1,5 @@
 import { stepKindName, type Operation } from "@rhea/client";
-import { StepKind, describeRebalancing } from "@rhea/proto";
+import { describeRebalancing, progressOf } from "@rhea/proto";
 import type { Activity, OperationRow } from "../../api.js";
 import type { CommandBuilder } from "../commands.js";
 import type { Monitor, Snapshot } from "../monitor.js";
@@ -25,15 +25,8 @@ function operationRow(operation: Operation, command: CommandBuilder): OperationR
 }
 
 export function rebalancingOf({ operations, stores }: Snapshot): string | undefined {
-  const moves = operations
-    .filter(({ steps }) => steps.some(({ kind }) => kind === StepKind.REMOVE_PEER))
-    .map(({ state, finishedMsAgo }) => ({
-      isRunning: state === "running",
-      succeeded: state === "succeeded",
-      finishedMsAgo,
-    }));
   return describeRebalancing(
-    moves,
+    operations.map(progressOf),
     stores.map(({ replicas }) => replicas),
   );
 }

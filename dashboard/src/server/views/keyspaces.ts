@@ -7,9 +7,9 @@ import {
   type KeyspaceInfo,
   type StoreInfo,
 } from "@rhea/client";
+import { isLive } from "@rhea/proto";
 import type { KeyspaceRow, Keyspaces, TenantUsage } from "../../api.js";
 import type { RegionSummary } from "../../cluster/regions.js";
-import { isLive } from "../../cluster/stores.js";
 import { NEAR_QUOTA_RATIO } from "../../quota.js";
 import { Cached, waitBriefly } from "../cached.js";
 import type { CommandBuilder } from "../commands.js";

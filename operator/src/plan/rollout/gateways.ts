@@ -10,7 +10,7 @@
 import { defined } from "../../defined.js";
 import { POD_GRACE_MS } from "../health/member-state.js";
 import type { Context } from "../health/store-health.js";
-import type { GatewayPod, Observed, ObservedGateways } from "../observed.js";
+import type { GatewayDeployment, GatewayPod, Observed, ObservedGateways } from "../observed.js";
 import { approvalHoldOf } from "./holds.js";
 import { impairmentsOf } from "./impairments.js";
 import { failureIn, type GatewayProgress, type Revision, type Rollout, type RolloutState } from "./record.js";
@@ -72,7 +72,9 @@ export function trackGateways(context: Context): GatewayProgress | undefined {
   const suspects = suspectsOf(before.final, gateways, rollout.state);
   const crashes = suspects.reduce((sum, pod) => sum + newCrashesOf(pod, before.exits), before.crashes);
   const hasServed = before.hasServed || serves(before.reached, gateways);
-  const hasDeadline = before.reached !== "none" && !hasServed && !desired.suspend;
+  // A pod that is never created says nothing about its revision.
+  const lacksQuota = deploymentOf(before.reached, gateways)?.lacksQuotaSinceMs !== undefined;
+  const hasDeadline = before.reached !== "none" && !hasServed && !lacksQuota && !desired.suspend;
   const soakedSinceMs = crashes > before.crashes || desired.suspend ? undefined : soakStartMs;
   return {
     ...before,
@@ -96,9 +98,13 @@ export function turnToGateways(context: Context): Rollout | undefined {
   const isDone = progress.reached === "all" && progress.hasServed;
   if (isDone) return undefined;
 
+  const name = `${desired.name}-gateway`;
+  const wereHeld = rollout.state.phase === "Held" && rollout.state.member.startsWith(name);
+  // Another reason for the hold would clear Ready.
+  if (wereHeld && context.observed.gateways === "unknown") return rollout;
+
   const gateways = knownGateways(context);
-  if (gateways === undefined)
-    return { ...rollout, state: { phase: "Held", member: `${desired.name}-gateway`, reason: "Blocked" } };
+  if (gateways === undefined) return { ...rollout, state: { phase: "Held", member: name, reason: "Blocked" } };
 
   const updating = (step: GatewayProgress): Rollout => {
     const member = step.reached === "canary" ? gateways.canaryName : gateways.name;
@@ -193,8 +199,15 @@ function withAdopted(progress: GatewayProgress, { main, canary }: ObservedGatewa
   return hasReachedCanary ? { ...progress, reached: "canary" } : progress;
 }
 
-function serves(step: GatewayProgress["reached"], { main, canary }: ObservedGateways): boolean {
-  const deployment = { none: undefined, canary, all: main }[step];
+function deploymentOf(
+  step: GatewayProgress["reached"],
+  { main, canary }: ObservedGateways,
+): GatewayDeployment | undefined {
+  return { none: undefined, canary, all: main }[step];
+}
+
+function serves(step: GatewayProgress["reached"], gateways: ObservedGateways): boolean {
+  const deployment = deploymentOf(step, gateways);
   if (deployment === undefined) return false;
   if (deployment.revision.outdated !== undefined) return false;
   if (!deployment.isRolledOut) return false;

@@ -1,7 +1,8 @@
 /** Turns the state of a rollout into the step to take, or the reason to wait. */
 import { EMPTY_PLAN, act, blocked, joinParts, waiting, type PlanPart } from "../action.js";
-import { seconds } from "../health/member-state.js";
+import { POD_GRACE_MS, seconds } from "../health/member-state.js";
 import type { Context } from "../health/store-health.js";
+import type { GatewayDeployment } from "../observed.js";
 import { dueChangeOf } from "./due.js";
 import { knownGateways } from "./gateways.js";
 import type { Failure, RolloutState } from "./record.js";
@@ -22,10 +23,8 @@ export function planStep(context: Context): PlanPart {
       return EMPTY_PLAN;
     case "Held":
       return reportHold(state, member, context);
-    case "Soaking": {
-      const soak = `${seconds(context.desired.soakMs)} (rollout.soakSeconds)`;
-      return waiting(state.member, `it is updated once the change has served for ${soak}`);
-    }
+    case "Soaking":
+      return reportSoak(state.member, context);
     case "Updating":
       if (state.replacing !== undefined)
         return waiting(state.member, "it or a peer is replaced by a member on a node that the change selects");
@@ -62,7 +61,7 @@ function updateGateways(name: string, context: Context): PlanPart {
   const isCanary = name === gateways.canaryName;
   const deployment = isCanary ? gateways.canary : gateways.main;
   const hasChange = deployment !== undefined && deployment.revision.outdated === undefined;
-  if (hasChange) return waiting(name, deployment.problem ?? "its new pods are starting");
+  if (hasChange) return awaitPods(name, deployment, context.now);
   return act({
     kind: "updateGateways",
     name,
@@ -72,11 +71,32 @@ function updateGateways(name: string, context: Context): PlanPart {
   });
 }
 
+function reportSoak(next: string, context: Context): PlanPart {
+  const { desired, now } = context;
+  const gateways = knownGateways(context);
+  const soak = `${seconds(desired.soakMs)} (rollout.soakSeconds)`;
+  const report = waiting(next, `it is updated once the change has served for ${soak}`);
+  if (gateways?.name !== next || gateways.canary?.readyReplicas !== 0) return report;
+
+  // A canary that has served has no deadline, because the loss of its node is no fault of the change.
+  const pod = gateways.pods.find(({ name }) => name.startsWith(gateways.canaryName));
+  const pendingSinceMs = pod?.process.kind === "pending" ? pod.process.sinceMs : undefined;
+  return joinParts(awaitPods(gateways.canaryName, gateways.canary, now, pendingSinceMs), report);
+}
+
+/** A wait without a deadline calls for the user once it lasts. A quota's usage lags behind the deletion of a pod. */
+function awaitPods(name: string, deployment: GatewayDeployment, now: number, pendingSinceMs = now): PlanPart {
+  const { problem = "its new pods are starting", lacksQuotaSinceMs } = deployment;
+  const advice = lacksQuotaSinceMs === undefined ? "" : "; raise the quota, which must allow one more gateway";
+  return blocked(name, problem + advice, { isWaiting: now - (lacksQuotaSinceMs ?? pendingSinceMs) < POD_GRACE_MS });
+}
+
 function reportHold(state: RolloutState & { phase: "Held" }, member: Member | undefined, context: Context): PlanPart {
   const { maxUpdated = 0, windows } = context.desired;
   const main = knownGateways(context)?.main;
   const change = member === undefined ? main?.revision.outdated : changeOf(member.record);
   const held = (why: string) => waiting(state.member, `the change of ${change ?? "its settings"} is held ${why}`);
+  if (member === undefined && main === undefined) return held("until its Deployment can be read");
   switch (state.reason) {
     case "MaxUpdated": {
       const followsCanary = member === undefined && context.rollout.gateways?.reached === "canary";
@@ -90,8 +110,7 @@ function reportHold(state: RolloutState & { phase: "Held" }, member: Member | un
     case "Rejected":
       return held("until its pods pass a dry run");
     case "Blocked":
-      if (member === undefined) return held("until its Deployment can be read");
-      return obstacleTo(member, context) ?? EMPTY_PLAN;
+      return (member && obstacleTo(member, context)) ?? EMPTY_PLAN;
   }
 }
 

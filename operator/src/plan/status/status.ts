@@ -1,4 +1,4 @@
-import { describeRebalancing } from "@rhea/proto";
+import { describeRebalancing, isLive } from "@rhea/proto";
 import { exactQuantity, type RolloutStatus } from "@rhea/resources";
 import type { PdMemberStatus, PlannedAction, RheaClusterStatus, StoreStatus } from "../../api/index.js";
 import { describeStep, type PlanPart } from "../action.js";
@@ -6,7 +6,7 @@ import type { Scaling } from "../scaling/autoscale.js";
 import { spreadCondition, type Colocation } from "../placement/colocation.js";
 import { makeConditions, type ConditionInput, type ConditionWithoutTime } from "./conditions.js";
 import { describeDiskFull } from "./disk-space.js";
-import { isMember, isResponsive, type Context, type ClassifiedStore } from "../health/store-health.js";
+import { isConnecting, isMember, isResponsive, type Context, type ClassifiedStore } from "../health/store-health.js";
 import { pdQuorum, type ClassifiedPd } from "../health/pd-health.js";
 import { earlierOomKill, passesReadiness } from "../health/member-state.js";
 import { convergenceOf, hasNoReadyPod } from "./convergence.js";
@@ -19,7 +19,7 @@ import { describeSlowStores } from "./slow-stores.js";
 export interface PlannedStatus {
   readonly observedGeneration: number;
   readonly conditions: readonly ConditionWithoutTime[];
-  /** Stores that serve. Without PD, those that pass their readiness probe. */
+  /** Stores that serve, apart from those that are leaving. */
   readonly replicas: number;
   readonly wantedReplicas: number;
   readonly pd: NonNullable<RheaClusterStatus["pd"]> & {
@@ -67,9 +67,7 @@ export function makeStatus(
       ...makeConditions(conditionInput(context, scaling, part, regions, rollout)),
       ...(context.observed.schedulableHosts === undefined ? [] : [spreadCondition(colocation, desired.generation)]),
     ],
-    replicas: stores.filter(
-      (store) => isMember(store) && (store.health.kind === "live" || isReadyWithoutPd(store, context)),
-    ).length,
+    replicas: servingStores(context).filter(isMember).length,
     wantedReplicas: scaling.wanted,
     rollout,
     pd: {
@@ -154,21 +152,35 @@ function conditionInput(
   };
 }
 
+/**
+ * The stores that the dashboard shows as up, unless the platform knows already that one has stopped. Without PD, those
+ * that pass their readiness probe.
+ */
+function servingStores(context: Context): readonly ClassifiedStore[] {
+  const { stores, view, now } = context;
+  return stores.filter((store) => {
+    const { pd, health } = store;
+    if (pd === undefined) return isReadyWithoutPd(store, context);
+    if (health.kind !== "live" && !isResponsive(store)) return false;
+    const isAboutToConnect = view?.awaitsStores === true || isConnecting(store, now);
+    return isAboutToConnect || isLive({ ...pd, connected: pd.isConnected, lastHeartbeatMsAgo: pd.heartbeatMsAgo });
+  });
+}
+
 /** Counts the stores that PD lists, as the dashboard and `rheactl stores` do, and then those to come and to go. */
-function countStores({ stores }: Context, wanted: number): string {
-  const listed = stores.filter(({ pd, health }) => pd !== undefined && health.kind !== "removed");
+function countStores(context: Context, wanted: number): string {
+  const listed = context.stores.filter(({ pd, health }) => pd !== undefined && health.kind !== "removed");
   if (listed.length === 0) return `0 of ${wanted} stores serving`;
-  const serving = listed.filter((store) => store.health.kind === "live" || isResponsive(store)).length;
   const staying = Math.min(wanted, listed.filter(isMember).length);
   const changes = Object.entries({ joining: wanted - staying, leaving: listed.length - staying });
   const more = changes.map(([change, count]) => (count === 0 ? "" : `, ${count} ${change}`)).join("");
-  return `${serving} of ${listed.length} stores serving${more}`;
+  return `${servingStores(context).length} of ${listed.length} stores serving${more}`;
 }
 
 function rebalancingOf({ view }: Context): string | undefined {
   if (view === undefined) return undefined;
   return describeRebalancing(
-    view.operations.filter(({ fromStoreId }) => fromStoreId !== 0),
+    view.operations,
     view.stores.filter(({ state }) => state !== "tombstone").map(({ regionCount }) => regionCount),
   );
 }

@@ -8,7 +8,14 @@ import type { DesiredCluster } from "../../api/index.js";
 import { defined } from "../../defined.js";
 import { compareRevision, revisionIdOf, rolloutAnnotation, rolloutOf, type PodSettings } from "../../specs/index.js";
 import { describeStep, type Action } from "../action.js";
-import type { GatewayDeployment, GatewayPod, MemberRecord, Observed, ProcessState } from "../observed.js";
+import type {
+  GatewayDeployment,
+  GatewayPod,
+  MemberRecord,
+  Observed,
+  ObservedGateways,
+  ProcessState,
+} from "../observed.js";
 import { plan, type Plan } from "../plan.js";
 import { gatewayTargetOf } from "../rollout/gateways.js";
 import { COMPLETE, type Revision } from "../rollout/record.js";
@@ -54,6 +61,11 @@ export class RolloutScript {
   #template = FIRST;
   #annotations = rolloutAnnotation(COMPLETE);
   #elapsedMs = 0;
+  /** Since when the quota has had no room for a canary. */
+  #quotaFullMs: number | undefined;
+  #areDeploymentsReadable = true;
+  /** Of the canary's Deployment. */
+  #canary: PodSettings | undefined;
   #shown = "";
   #summary = "";
 
@@ -92,6 +104,8 @@ export class RolloutScript {
       "out-of-memory": () => Object.assign(pod(), { exits: pod().exits + 1, wasOutOfMemory: true }),
       "fail-requests": () => (pod().failedRequests = Number(value)),
       "delete-pod": () => this.#pods.delete(subject) || fail(`no pod ${subject}`),
+      quota: () => (this.#quotaFullMs = subject === "full" ? NOW + this.#elapsedMs : undefined),
+      deployments: () => (this.#areDeploymentsReadable = subject === "readable"),
       "lose-record": () => (this.#annotations = rolloutAnnotation(COMPLETE)),
     };
     (commands[verb ?? ""] ?? fail(`no command ${verb ?? ""}`))();
@@ -130,7 +144,6 @@ export class RolloutScript {
     const leased = { evictLeadersMsLeft: 50_000, leaderCount: 0 };
     const service = { metadata: { annotations: this.#annotations } };
     const spec = { ...this.#spec, gateway: { resources: "", ...this.#spec.gateway } };
-    const canary = this.#pods.get(CANARY)?.settings;
     return observed({
       pds: [pdRecord(0, memberOf("demo-pd-0"))],
       stores,
@@ -138,20 +151,27 @@ export class RolloutScript {
       wallMs: observed().wallMs + this.#elapsedMs,
       specRevision: { id: revisionIdOf(spec), rejections: {} },
       rollout: rolloutOf({ pd: undefined, store: service }, spec),
-      gateways: {
-        name: "demo-gateway",
-        canaryName: "demo-gateway-canary",
-        main: this.#deploymentOf(this.#template, GATEWAYS),
-        ...defined({ canary: canary && this.#deploymentOf(canary, [CANARY]) }),
-        pods: [...GATEWAYS, CANARY].flatMap((name) => this.#gatewayPodOf(name) ?? []),
-        isRejected: false,
-      },
+      gateways: this.#areDeploymentsReadable ? this.#observeGateways() : "unknown",
     });
+  }
+
+  #observeGateways(): ObservedGateways {
+    return {
+      name: "demo-gateway",
+      canaryName: "demo-gateway-canary",
+      main: this.#deploymentOf(this.#template, GATEWAYS),
+      ...defined({ canary: this.#canary && this.#deploymentOf(this.#canary, [CANARY]) }),
+      pods: [...GATEWAYS, CANARY].flatMap((name) => this.#gatewayPodOf(name) ?? []),
+      isRejected: false,
+    };
   }
 
   #deploymentOf(template: PodSettings, names: readonly string[]): GatewayDeployment {
     const pods = names.flatMap((name) => this.#pods.get(name) ?? []);
+    const lacksQuotaSinceMs = pods.length < names.length ? this.#quotaFullMs : undefined;
+    const pending = pods.some(({ isPending }) => isPending) ? "its pod is pending" : undefined;
     return {
+      ...defined({ lacksQuotaSinceMs, problem: lacksQuotaSinceMs === undefined ? pending : "exceeded quota" }),
       revision: this.#revisionOf("gateway", template),
       replicas: names.length,
       readyReplicas: pods.filter(({ isReady }) => isReady).length,
@@ -192,8 +212,9 @@ export class RolloutScript {
     const lines = actions.map((action) => this.#executeAction(action));
     const { main, hasCanary } = gatewayTargetOf(rollout, gateways);
     if (main !== "unchanged") this.#template = main === "spec" ? this.#spec.gateway : main.settings;
+    this.#canary = hasCanary ? this.#spec.gateway : undefined;
     if (!hasCanary && this.#pods.delete(CANARY)) lines.push(`remove ${CANARY}`);
-    for (const name of [...GATEWAYS, ...(hasCanary ? [CANARY] : [])]) {
+    for (const name of [...GATEWAYS, ...(hasCanary && this.#quotaFullMs === undefined ? [CANARY] : [])]) {
       const settings = name === CANARY ? this.#spec.gateway : this.#template;
       const present = this.#pods.get(name)?.settings;
       const isCurrent =

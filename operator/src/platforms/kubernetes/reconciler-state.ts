@@ -150,6 +150,8 @@ export class ReconcilerState {
 
   /** The recent readings of each gateway's metrics, oldest first, by the uid of its pod. */
   gatewayReadings: ReadonlyMap<string, readonly GatewayReading[]> = new Map();
+  /** Since when there has been a ready gateway whose metrics cannot be read, and the last error. */
+  unreadGateway: { readonly sinceMs: number; readonly why: string } | undefined;
   gatewayScale: GatewayScaleState = {};
   /** The gateways' Deployments as they were last applied, with the generation that resulted, by name. */
   readonly appliedGateways = new Map<string, string>();

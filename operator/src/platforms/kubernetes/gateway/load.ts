@@ -2,10 +2,11 @@
 import { RheaError, joinAddress } from "@rhea/common";
 import { defined } from "../../../defined.js";
 import type { Pod } from "../../../kube/index.js";
-import type { GatewayLoad } from "../../../plan/index.js";
-import { PORTS } from "../../../specs/index.js";
+import type { Blocked, GatewayLoad } from "../../../plan/index.js";
+import { PORTS, gatewayName } from "../../../specs/index.js";
 import type { PlatformDeps } from "../deps.js";
 import { isRheaReady } from "../observe/readiness.js";
+import type { ReconcileContext } from "../reconcile-context.js";
 import type { GatewayReading, ReconcilerState } from "../reconciler-state.js";
 
 const POLL_MS = 5_000;
@@ -20,6 +21,7 @@ export async function pollGateways(
   pods: readonly Pod[],
   state: ReconcilerState,
 ): Promise<void> {
+  const errors = new Map<string, string>();
   const poll = async ({ metadata, status }: Pod): Promise<readonly [string, readonly GatewayReading[]]> => {
     const { uid = "", name = "" } = metadata ?? {};
     const nowMs = clock.monotonicMs();
@@ -33,12 +35,30 @@ export async function pollGateways(
         reading.requests < (last?.requests ?? 0) || (reading.busySeconds ?? 0) < (last?.busySeconds ?? 0);
       return [uid, hasRestarted ? [reading] : [...recent, reading]];
     } catch (error) {
-      logger.log("debug", "a gateway's metrics were not read", { pod: name, error: RheaError.from(error).message });
+      const { message } = RheaError.from(error);
+      logger.log("debug", "a gateway's metrics were not read", { pod: name, error: message });
+      errors.set(uid, `pod ${name}: ${message}`);
       return [uid, recent];
     }
   };
   const ready = pods.filter((pod) => isRheaReady(pod) && pod.status?.podIP !== undefined);
   state.gatewayReadings = new Map(await Promise.all(ready.map(poll)));
+  const [why] = ready.flatMap(({ metadata }) => errors.get(metadata?.uid ?? "") ?? []);
+  const { sinceMs = clock.monotonicMs() } = state.unreadGateway ?? {};
+  state.unreadGateway = why === undefined ? undefined : { sinceMs, why };
+}
+
+/** Warns once the autoscaler has no readings left of some gateway. */
+export function reportUnreadMetrics({
+  objects: { identity, desired },
+  reconcilerState: { unreadGateway },
+  times,
+}: Pick<ReconcileContext, "objects" | "reconcilerState" | "times">): readonly Blocked[] {
+  if (typeof desired.gateway?.autoscale !== "object") return [];
+  if (unreadGateway === undefined || times.nowMs - unreadGateway.sinceMs < WINDOW_MS) return [];
+  const advice = `check that the operator can reach port ${PORTS.storeStatus} of the gateways' pods`;
+  const reason = `its autoscaling lacks the metrics of ${unreadGateway.why}; ${advice}`;
+  return [{ object: gatewayName(identity), reason, isWarning: true }];
 }
 
 /** Undefined until the readings span enough time. */

@@ -21,7 +21,7 @@ import type { Times } from "../times.js";
 import { loadOf, pollGateways } from "./load.js";
 import { TIMEOUT_MS, findUncached, gatewayPods } from "./objects.js";
 import { gatewayRevisionOf, recordOf, wantedGatewaySettings } from "./revisions.js";
-import { describeExit, problemOf } from "./status.js";
+import { describeExit, lacksQuotaSince, problemOf } from "./status.js";
 
 export interface LiveDeployment extends RecordedGateway {
   readonly live: Deployment;
@@ -112,7 +112,7 @@ export function observeGateways(
       replicas: live.spec?.replicas ?? 0,
       readyReplicas: live.status?.readyReplicas ?? 0,
       isRolledOut: isRolledOut(live),
-      ...defined({ problem: problemOf(live, own) }),
+      ...defined({ problem: problemOf(live, own), lacksQuotaSinceMs: times.since(lacksQuotaSince(live)) }),
     };
   };
   const observePod = (pod: Pod): GatewayPod => {

@@ -1,6 +1,6 @@
 /** What the gateway's Deployment means for the status of its RheaCluster. */
 import type { DesiredGateway, RheaClusterStatus } from "../../../api/index.js";
-import { rheaContainerStatus, type Deployment, type Pod } from "../../../kube/index.js";
+import { isQuotaRefusal, rheaContainerStatus, type Deployment, type Pod } from "../../../kube/index.js";
 import type { Blocked, Plan } from "../../../plan/index.js";
 import { isReady } from "../../conditions.js";
 import { findInitProblem, findProblem } from "../observe/pending.js";
@@ -43,6 +43,12 @@ export function whyUnready(
 /** Says why one of a Deployment's pods is missing or not ready, if that is known. */
 export function problemOf({ status }: Deployment, pods: readonly Pod[]): string | undefined {
   return status?.conditions?.find(({ type }) => type === "ReplicaFailure")?.message ?? pods.flatMap(podProblem)[0];
+}
+
+/** Since when a ResourceQuota has refused one of a Deployment's pods, in RFC 3339. */
+export function lacksQuotaSince({ status }: Deployment): string | undefined {
+  return status?.conditions?.find(({ type, message = "" }) => type === "ReplicaFailure" && isQuotaRefusal(message))
+    ?.lastTransitionTime;
 }
 
 function podProblem(pod: Pod): readonly string[] {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
 import { RESOURCES } from "../../../kube/index.js";
 import { COMPLETE } from "../../../plan/index.js";
-import { buildSecret, labelsOf, secretTexts } from "../../../specs/index.js";
+import { CANARY_LABEL, buildSecret, labelsOf, secretTexts } from "../../../specs/index.js";
 import { CLUSTERS, type PlatformDeps } from "../deps.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { ReconcilerState } from "../reconciler-state.js";
@@ -46,12 +46,13 @@ function setUp() {
     subjects: [{ kind: "ServiceAccount", namespace: "other", name: NAME }],
   });
   const settings = { tokenReviewBinding: "review" };
+  const times = { nowMs: 0, wallMs: 0, since: (timestamp?: string) => (timestamp ? Date.parse(timestamp) : undefined) };
   const deps = {
     ...api,
     settings,
     logger: silentLogger,
     isLeader: () => true,
-    clock: { monotonicMs: () => 0 },
+    clock: { monotonicMs: () => times.nowMs },
   } as unknown as PlatformDeps;
   const reconcilerState = new ReconcilerState(identity.uid);
   const context = (mode = "Reconcile") =>
@@ -62,12 +63,13 @@ function setUp() {
       writer: api.writer,
       observed: {},
       plan: { mode },
-      times: { nowMs: 0, wallMs: 0 },
+      times,
     }) as ReconcileContext;
   return {
     api,
     deps,
     context,
+    times,
     /** Unless `reached` says otherwise, the rollout gives all gateways the spec at once. */
     sync: async (spec: object = {}, mode = "Reconcile", reached = "all") => {
       api.edit(CLUSTERS, "demo", { spec });
@@ -75,8 +77,9 @@ function setUp() {
       api.writes.length = 0;
       const final = { settings: { image: "rhea:0" }, pullSecrets: [] };
       const plan = { mode, rollout: { ...COMPLETE, gateways: { reached, final } } };
+      const observed = observeGateways(api.caches, api.objects(), read, reconcilerState, times);
       return syncGateway(
-        { ...context(), plan, gatewayDeployments: read.deployments } as unknown as ReconcileContext,
+        { ...context(), plan, observed, gatewayDeployments: read.deployments } as unknown as ReconcileContext,
         true,
       );
     },
@@ -93,6 +96,20 @@ function setUp() {
     reviewers: () => api.get(RESOURCES.clusterRoleBindings, "review")?.subjects?.map(({ namespace }) => namespace),
     addPod: (status = {}) =>
       api.put(RESOURCES.pods, { metadata: metadataOf("gateway-1", { labels: labelsOf(identity, "gateway") }), status }),
+    addReadyPod: (name: string, zone = "a", labels = {}) => {
+      api.put(RESOURCES.nodes, { metadata: { name: zone, labels: { "topology.kubernetes.io/zone": zone } } });
+      const container = containerWith({ name: "gateway", ready: true, state: { running: {} } });
+      api.put(RESOURCES.pods, {
+        metadata: metadataOf(name, { labels: { ...labelsOf(identity, "gateway"), ...labels } }),
+        spec: { nodeName: zone, containers: [{ name: "gateway", image: "rhea:1" }] },
+        status: {
+          phase: "Running",
+          podIP: "192.0.2.1",
+          conditions: [{ type: "Ready", status: "True" }],
+          containerStatuses: [container],
+        },
+      });
+    },
   };
 }
 
@@ -168,6 +185,52 @@ describe("spec.gateway", () => {
     assert.deepEqual({ ...labels, ...api.get(RESOURCES.services, NAME)?.spec?.selector }, labels);
     await sync({}, "Reconcile", "none");
     assert.deepEqual(api.writes, [`delete deployments ${NAME}-canary`]);
+  });
+
+  it("does not count the canary among the ready replicas", async () => {
+    const { sync, addReadyPod } = setUp();
+    addReadyPod("gateway-1");
+    addReadyPod("canary-1", "a", { [CANARY_LABEL]: "true" });
+    assert.equal((await sync()).status?.readyReplicas, 1);
+  });
+
+  it("keeps calls in their zone once each has two gateways, and through a failed read", async () => {
+    const { api, sync, addReadyPod } = setUp();
+    api.put(RESOURCES.nodes, { metadata: { name: "new" }, status: { nodeInfo: { kubeletVersion: "v1.34.0" } } });
+    const distribution = () => sync().then(() => api.get(RESOURCES.services, NAME)?.spec?.trafficDistribution);
+    await sync();
+    for (const [at, zone] of ["a", "a", "b"].entries()) addReadyPod(`gateway-${at}`, zone);
+    assert.equal(await distribution(), undefined);
+    addReadyPod("gateway-3", "b");
+    assert.equal(await distribution(), "PreferSameZone");
+    Object.assign(api.kube, { find: () => Promise.reject(new RheaError("UNAVAILABLE", "timeout")) });
+    await sync();
+    assert.ok(!api.writes.includes(`apply services ${NAME}`));
+  });
+
+  it("warns while the autoscaler has been unable to read a gateway's metrics for half a minute", async () => {
+    const { deps, times, sync, addReadyPod } = setUp();
+    const warnings = async () => (await sync({ gateway: { autoscale: { maxReplicas: 4 } } })).blocked;
+    addReadyPod("gateway-1");
+    Object.assign(deps, { readGatewayMetrics: () => Promise.reject(new Error("timed out")) });
+    assert.deepEqual(await warnings(), []);
+    times.nowMs += 35_000;
+    assert.match((await warnings())[0]?.reason ?? "", /lacks the metrics of pod gateway-1: timed out; .* port 7411/);
+    Object.assign(deps, { readGatewayMetrics: () => Promise.resolve("") });
+    assert.deepEqual(await warnings(), []);
+  });
+
+  it("tells a pod that a quota refuses from one that a policy refuses", async () => {
+    const { api, sync, observe } = setUp();
+    await sync();
+    const sinceFor = async (message: string) => {
+      const conditions = [{ type: "ReplicaFailure", message, lastTransitionTime: "1970-01-01T00:00:07Z" }];
+      api.edit(RESOURCES.deployments, NAME, { status: { conditions } });
+      const { gateways } = await observe();
+      return typeof gateways === "object" && gateways.main.lacksQuotaSinceMs;
+    };
+    assert.equal(await sinceFor('pods "demo-gateway-1" is forbidden: exceeded quota: team'), 7_000);
+    assert.equal(await sinceFor('pods "demo-gateway-1" is forbidden: violates PodSecurity'), undefined);
   });
 
   for (const hasSeenSpec of [true, false])

@@ -24,6 +24,7 @@ import type { ReconcileContext } from "../reconcile-context.js";
 import { isSubset } from "../subset.js";
 import { ensureOrDelete, isUpToDate } from "../execute/sync-objects.js";
 import { attempt } from "../execute/writer.js";
+import { reportUnreadMetrics } from "./load.js";
 import { loginCaOf } from "./login-ca.js";
 import { findUncached, gatewayPods, uncachedWriter } from "./objects.js";
 import { whyUnready, type GatewayOutcome } from "./status.js";
@@ -55,6 +56,7 @@ export async function syncGateway(context: ReconcileContext, isRolloutPersisted:
     blocked.push(...synced.blocked);
     main = synced.main;
   }
+  blocked.push(...reportUnreadMetrics(context));
   const pods = gatewayPods(context.deps.caches, identity);
   const status = {
     url: `https://${gatewayHost(identity)}`,
@@ -90,7 +92,10 @@ async function applyGateway(
   const hasAccounts = teams !== undefined || users.some(({ serviceAccounts = [] }) => serviceAccounts.length > 0);
   return [
     ...(await syncUsersSecrets(context, secrets)),
-    ...(await ensure(services, buildGatewayService(identity, { ...gateway, service }, kubernetesMinor(context)))),
+    // The default trafficDistribution depends on the gateways, and must not change with a failed read.
+    ...(context.observed.gateways === "unknown"
+      ? []
+      : await ensure(services, buildGatewayService(identity, { ...gateway, service }, kubernetesMinor(context)))),
     ...(await ensure(poddisruptionbudgets, buildGatewayDisruptionBudget(identity))),
     ...(await ensure(networkpolicies, buildGatewayNetworkPolicy(identity, desired), desired.networkPolicy.isEnabled)),
     ...(await attempt(name, async () => {

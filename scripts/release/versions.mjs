@@ -1,5 +1,5 @@
 // The places that declare Rhea's version: checks that they agree, and rewrites them.
-import { readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { workspaces } from "../setup/workspaces.mjs";
 
@@ -9,6 +9,9 @@ import { workspaces } from "../setup/workspaces.mjs";
 /** The version of one of our packages, or of a dependency on one. */
 const IN_PACKAGE = /(?<="name": "(?:rhea|@rhea\/[\w-]+)",\s+"version": "|"@rhea\/[\w-]+": ")[^"]+/g;
 const IMAGE_TAG = /(?<=image[:=] ?(?:\S+\/)?rhea:)[\w.-]+/g;
+/** The version of one of our Maven modules, of a dependency on one, or of the property that stands for it. */
+const IN_POM = /(?<=<artifactId>rhea-[\w-]+<\/artifactId>\s+<version>|<rhea\.version>)\d[^<]*/g;
+const POMS = ["clients/java/{,*/}{pom.xml,README.md}", "{bench/etcd/java,e2e/clients/driver/java,examples/*}/pom.xml"];
 
 const read = (/** @type {string} */ root, /** @type {string} */ file) => readFileSync(join(root, file), "utf8");
 
@@ -22,11 +25,16 @@ function places(root) {
     .map((name) => `examples/${String(name)}`)
     .filter((file) => file.endsWith(".yaml") && read(root, file).match(IMAGE_TAG))
     .sort();
+  const poms = globSync(POMS, { cwd: root })
+    .filter((file) => read(root, file).match(IN_POM))
+    .sort();
   return [
     ...packages.map((file) => /** @type {const} */ ([file, IN_PACKAGE])),
     ["common/src/version.ts", /(?<=const VERSION = ")[^"]+/g],
     ["clients/go/client.go", /(?<=const version = ")[^"]+/g],
     ["clients/python/src/rheakv/_version.py", /(?<=__version__ = ")[^"]+/g],
+    ["clients/java/client/src/main/java/io/rheakv/client/RheaClient.java", /(?<=String VERSION = ")[^"]+/g],
+    ...poms.map((file) => /** @type {const} */ ([file, IN_POM])),
     ["charts/rhea/Chart.yaml", /(?<=^(?:version|appVersion): "?)[^"\s]+/gm],
     ["examples/kubernetes/full.yaml", /(?<=^ {2}version: )\S+/gm],
     ...examples.map((file) => /** @type {const} */ ([file, IMAGE_TAG])),

@@ -2,8 +2,8 @@
  * The sizes of bound claims: how they follow the spec, and how far the spec may be lowered.
  *
  * A volume never shrinks. A claim's request is lowered only to back out of an unfinished expansion, and only if it
- * still equals the operator's own request in an annotation, so a size that a user raised by hand stays. The expansion of
- * a filling volume is lowered to `maxSize`, and any other to `size`.
+ * still equals the operator's own request in an annotation, so a size that a user raised by hand stays. The expansion
+ * of a filling volume is lowered to `maxSize`, and any other to `size`.
  */
 import { quantityBytes } from "@rhea/resources";
 import type { DesiredStorage, RheaClusterStatus } from "../../../api/index.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
-import { RESOURCES } from "../../../kube/index.js";
+import { RESOURCES, type KubeObject } from "../../../kube/index.js";
 import { COMPLETE } from "../../../plan/index.js";
 import { CANARY_LABEL, buildSecret, labelsOf, secretTexts } from "../../../specs/index.js";
 import { CLUSTERS, type PlatformDeps } from "../deps.js";
@@ -27,6 +27,21 @@ function downgrade(api: ReturnType<typeof makeFixture>, hasSeenSpec: boolean): v
   api.edit(CLUSTERS, "demo", { metadata: { generation: 2 }, status: { observedGeneration: hasSeenSpec ? 2 : 1 } });
 }
 
+function addReadyPod(api: ReturnType<typeof makeFixture>, name: string, zone = "a", labels = {}): void {
+  api.put(RESOURCES.nodes, { metadata: { name: zone, labels: { "topology.kubernetes.io/zone": zone } } });
+  const container = containerWith({ name: "gateway", ready: true, state: { running: {} } });
+  api.put(RESOURCES.pods, {
+    metadata: metadataOf(name, { labels: { ...labelsOf(api.objects().identity, "gateway"), ...labels } }),
+    spec: { nodeName: zone, containers: [{ name: "gateway", image: "rhea:1" }] },
+    status: {
+      phase: "Running",
+      podIP: "192.0.2.1",
+      conditions: [{ type: "Ready", status: "True" }],
+      containerStatuses: [container],
+    },
+  });
+}
+
 function setUp() {
   const api = makeFixture({ gateway: {}, users: [user("billing"), user("ca")] });
   const { identity } = api.objects();
@@ -45,11 +60,10 @@ function setUp() {
     roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "review" },
     subjects: [{ kind: "ServiceAccount", namespace: "other", name: NAME }],
   });
-  const settings = { tokenReviewBinding: "review" };
   const times = { nowMs: 0, wallMs: 0, since: (timestamp?: string) => (timestamp ? Date.parse(timestamp) : undefined) };
   const deps = {
     ...api,
-    settings,
+    settings: { tokenReviewBinding: "review" },
     logger: silentLogger,
     isLeader: () => true,
     clock: { monotonicMs: () => times.nowMs },
@@ -96,20 +110,6 @@ function setUp() {
     reviewers: () => api.get(RESOURCES.clusterRoleBindings, "review")?.subjects?.map(({ namespace }) => namespace),
     addPod: (status = {}) =>
       api.put(RESOURCES.pods, { metadata: metadataOf("gateway-1", { labels: labelsOf(identity, "gateway") }), status }),
-    addReadyPod: (name: string, zone = "a", labels = {}) => {
-      api.put(RESOURCES.nodes, { metadata: { name: zone, labels: { "topology.kubernetes.io/zone": zone } } });
-      const container = containerWith({ name: "gateway", ready: true, state: { running: {} } });
-      api.put(RESOURCES.pods, {
-        metadata: metadataOf(name, { labels: { ...labelsOf(identity, "gateway"), ...labels } }),
-        spec: { nodeName: zone, containers: [{ name: "gateway", image: "rhea:1" }] },
-        status: {
-          phase: "Running",
-          podIP: "192.0.2.1",
-          conditions: [{ type: "Ready", status: "True" }],
-          containerStatuses: [container],
-        },
-      });
-    },
   };
 }
 
@@ -188,20 +188,21 @@ describe("spec.gateway", () => {
   });
 
   it("does not count the canary among the ready replicas", async () => {
-    const { sync, addReadyPod } = setUp();
-    addReadyPod("gateway-1");
-    addReadyPod("canary-1", "a", { [CANARY_LABEL]: "true" });
+    const { api, sync } = setUp();
+    addReadyPod(api, "gateway-1");
+    addReadyPod(api, "canary-1", "a", { [CANARY_LABEL]: "true" });
     assert.equal((await sync()).status?.readyReplicas, 1);
   });
 
   it("keeps calls in their zone once each has two gateways, and through a failed read", async () => {
-    const { api, sync, addReadyPod } = setUp();
-    api.put(RESOURCES.nodes, { metadata: { name: "new" }, status: { nodeInfo: { kubeletVersion: "v1.34.0" } } });
+    const { api, sync } = setUp();
+    const node = { metadata: { name: "new" }, status: { nodeInfo: { kubeletVersion: "v1.34.0" } } };
+    api.put(RESOURCES.nodes, node as KubeObject);
     const distribution = () => sync().then(() => api.get(RESOURCES.services, NAME)?.spec?.trafficDistribution);
     await sync();
-    for (const [at, zone] of ["a", "a", "b"].entries()) addReadyPod(`gateway-${at}`, zone);
+    for (const [at, zone] of ["a", "a", "b"].entries()) addReadyPod(api, `gateway-${at}`, zone);
     assert.equal(await distribution(), undefined);
-    addReadyPod("gateway-3", "b");
+    addReadyPod(api, "gateway-3", "b");
     assert.equal(await distribution(), "PreferSameZone");
     Object.assign(api.kube, { find: () => Promise.reject(new RheaError("UNAVAILABLE", "timeout")) });
     await sync();
@@ -209,9 +210,9 @@ describe("spec.gateway", () => {
   });
 
   it("warns while the autoscaler has been unable to read a gateway's metrics for half a minute", async () => {
-    const { deps, times, sync, addReadyPod } = setUp();
+    const { api, deps, times, sync } = setUp();
     const warnings = async () => (await sync({ gateway: { autoscale: { maxReplicas: 4 } } })).blocked;
-    addReadyPod("gateway-1");
+    addReadyPod(api, "gateway-1");
     Object.assign(deps, { readGatewayMetrics: () => Promise.reject(new Error("timed out")) });
     assert.deepEqual(await warnings(), []);
     times.nowMs += 35_000;

@@ -16,12 +16,15 @@ export function pinStoreOf({ focus, stores }: SimCluster): number {
 
 export function pinOrRemove(cluster: SimCluster): void {
   const { random, admin, count } = cluster;
-  const regionId = randomLeader(cluster)?.regionId;
+  const { store, regionId } = randomLeader(cluster) ?? {};
   const storeId = pinStoreOf(cluster);
   if (regionId === undefined || storeId === 0) return;
   const kind = random.chance(0.7) ? "add-learner" : "remove-peer";
-  // The peer may be a voter, and a region with two voters does not survive the loss of a disk.
-  if (kind === "remove-peer" && cluster.stores().some(({ mayBeLost }) => mayBeLost)) return;
+  // A region with two voters does not survive the loss of a disk, which may come while the removal is pending. After
+  // such a loss, a learner may become a voter at any time.
+  const peers = store?.engine?.region(regionId)?.descriptor.peers ?? [];
+  const isVoter = peers.some((peer) => peer.storeId === storeId && peer.role !== PeerRole.LEARNER);
+  if (kind === "remove-peer" && (isVoter || cluster.stores().some(({ mayBeLost }) => mayBeLost))) return;
   admin.addOperation({ kind, regionId, storeId }, { timeoutMs: 1_000 }).then(
     () => count(kind),
     () => count(`${kind}Refused`),

@@ -3,16 +3,29 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { connect } from "@rhea/client/env-node";
 import { pickPort } from "@rhea/operator/env-node";
 import type { RolloutStatus } from "@rhea/resources";
 import type { Browser, Page } from "playwright-core";
 import { PHONE, assertFitsWidth, launchBrowser } from "./harness/browser.js";
-import { PROGRAMS, launch, type Running } from "./harness/process.js";
+import { PROGRAMS, launch, until, type Running } from "./harness/process.js";
 
 const CLUSTER = `apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata: { name: demo }
 spec: { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { replicas: 1 } }
+---
+apiVersion: rheakv.io/v1alpha1
+kind: RheaData
+metadata: { name: flags }
+spec: { clusterName: demo, prefix: flags/, data: { declared: "on" }, history: { versions: 2 } }
+`;
+
+/** Keeps every new process from starting for as long as the file exists. */
+const waitWhile = (file: string) => `import { existsSync } from "node:fs";
+import { setTimeout } from "node:timers/promises";
+while (existsSync(${JSON.stringify(file)})) await setTimeout(100);
 `;
 
 describe("the dashboard of a local cluster", function () {
@@ -31,7 +44,9 @@ describe("the dashboard of a local cluster", function () {
     folder = mkdtempSync(join(tmpdir(), "rhea-dashboard-"));
     writeFileSync(join(folder, "cluster.yaml"), CLUSTER);
     const flags = ["--data-dir", join(folder, "data"), `--port-base=${await pickPort([], new Set())}`, "--no-gateway"];
-    rhea = launch(PROGRAMS.rhea, [join(folder, "cluster.yaml"), ...flags]);
+    writeFileSync(join(folder, "wait.mjs"), waitWhile(join(folder, "hold")));
+    const env = { NODE_OPTIONS: `--import=${pathToFileURL(join(folder, "wait.mjs")).href}` };
+    rhea = launch(PROGRAMS.rhea, [join(folder, "cluster.yaml"), ...flags], undefined, { cwd: folder, env });
     browser = await launchBrowser();
     [, url = ""] = await rhea.says(/^dashboard: (\S+)$/m, 90_000);
   });
@@ -50,7 +65,23 @@ describe("the dashboard of a local cluster", function () {
     await see("This cluster has no users, because it runs without TLS");
   });
 
-  it("shows a change that is held, and then complete, as status.rollout has it", async () => {
+  it("calls the author of a write without a certificate anonymous", async () => {
+    const [, pd = ""] = await rhea.says(/PD address: ([^;]+);/, 90_000);
+    const kv = await connect({ pd: [pd] });
+    try {
+      await until("the RheaData is applied", () => kv.containsKey("flags/declared"), 60_000);
+      await kv.put("flags/beta", "on");
+    } finally {
+      await kv.close();
+    }
+    await open("keys?prefix=flags/&key=flags/beta");
+    await page
+      .getByRole("region", { name: "History" })
+      .getByRole("cell", { name: /^anonymous / })
+      .waitFor();
+  });
+
+  it("shows a change that is held, under way and complete, as status.rollout has it", async () => {
     const changed = (mode: string) =>
       CLUSTER.replace("spec: {", `spec: { mode: ${mode}, config: { raft: { tickMs: 120 } },`);
     await page.setViewportSize(PHONE);
@@ -60,7 +91,12 @@ describe("the dashboard of a local cluster", function () {
     try {
       await seeRollout(/Held.*held while mode is Plan.*Stores updated0\/1.*Next memberdemo-store-0Held byPlan/);
       await assertFitsWidth(page);
+      writeFileSync(join(folder, "hold"), "");
+      writeFileSync(join(folder, "cluster.yaml"), changed("Reconcile"));
+      await see("The rollout is restarting demo-store-0");
+      await seeRollout(/Updating.*it is starting.*Stores updated0\/1/);
     } finally {
+      rmSync(join(folder, "hold"), { force: true });
       writeFileSync(join(folder, "cluster.yaml"), changed("Reconcile"));
     }
     await open("activity");

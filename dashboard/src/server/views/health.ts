@@ -91,19 +91,20 @@ function isBehindOn(storeId: number, { health, replicas }: RegionSummary): boole
   );
 }
 
-/** The step for the gravest of the problems that `healthOf` finds. */
+/** The step for the gravest of the problems that `healthOf` finds, unless a rollout's restart explains them. */
 function nextStep(snapshot: Snapshot, command: CommandBuilder): Problem {
   const { info, stores, regions, operator } = snapshot;
-  if (countRegions(snapshot, "no quorum") > 0) return quorumAdvice(snapshot, command);
-  if (countRegions(snapshot, "disk full") > 0) return { message: DISK_FULL_ADVICE };
   const lost = stores.filter(({ hasLostData }) => hasLostData);
-  if (lost.length > 0)
-    return { message: `Replace ${namesOf(lost)}: start a new store with another name, unless an operator does so.` };
   const down = stores.filter(({ isLive }) => !isLive);
   const restarting = operator.status?.rollout?.currentMember;
   const absent = [...down, ...info.members.filter(({ healthy }) => !healthy)];
-  if (absent.length === 1 && absent[0]?.name === restarting)
+  const isDiskFull = countRegions(snapshot, "disk full") > 0;
+  if (absent.length === 1 && absent[0]?.name === restarting && lost.length === 0 && !isDiskFull)
     return { message: `The rollout is restarting ${restarting ?? ""}. Wait for it to serve again.` };
+  if (countRegions(snapshot, "no quorum") > 0) return quorumAdvice(snapshot, command);
+  if (isDiskFull) return { message: DISK_FULL_ADVICE };
+  if (lost.length > 0)
+    return { message: `Replace ${namesOf(lost)}: start a new store with another name, unless an operator does so.` };
   if (down.length > 0)
     return {
       message: `Start ${namesOf(down)} again, unless an operator does so. If that does not help, check the logs, and the network to PD.`,

@@ -122,6 +122,9 @@
     <!-- `clients/check java` runs this, and `clients/check java format` rewrites the sources. -->
     <profile>
       <id>lint</id>
+      <properties>
+        <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
+      </properties>
       <build>
         <!-- Classes of an ordinary build would count as up to date, and go unchecked. -->
         <directory>${project.basedir}/target/lint</directory>
@@ -129,7 +132,6 @@
           <plugin>
             <artifactId>maven-compiler-plugin</artifactId>
             <configuration>
-              <failOnWarning>true</failOnWarning>
               <compilerArgs>
                 <arg>-Xlint:all,-processing,-serial,-try,-classfile</arg>
                 <arg>-XDcompilePolicy=simple</arg>

@@ -184,7 +184,9 @@ public final class Cache implements AutoCloseable {
                 report(changed);
                 return contents.json().text("position");
             } catch (RheaException e) {
-                if (!e.failure.isTemporary && !(e instanceof CompactedException) && !gateways.login.mayRecover(e.failure)) {
+                if (!e.failure.isTemporary
+                        && !(e instanceof CompactedException)
+                        && !gateways.login.mayRecover(e.failure)) {
                     throw e;
                 }
                 outage.interrupt(e.failure, e instanceof UnavailableException);

@@ -134,7 +134,9 @@ final class CallQueue {
         if (hasOutcome) {
             return call.outcome.join();
         }
-        return batch == null ? Failure.unanswered(false, -1) : Failure.unanswered(!isLast || batch.abort(), batch.turn);
+        return batch == null
+                ? Failure.unavailable("it was still queued behind other calls", false)
+                : batch.unanswered(!isLast || batch.abort());
     }
 
     /** Starts a batch now or later, if calls are waiting. The monitor must be held. */

@@ -112,7 +112,8 @@ final class EventStream implements AutoCloseable {
 
     /** Reads on only when its events have been taken, so a slow consumer neither fills memory nor counts as silence. */
     private final class Connection extends Exchange {
-        private record Arrival(List<ByteBuffer> buffers, @Nullable Failure failure) {}
+        private record Arrival(
+                List<ByteBuffer> buffers, @Nullable Failure failure) {}
 
         private final BlockingQueue<Arrival> arrivals = new LinkedBlockingQueue<>();
         private final EventParser parser = new EventParser();
@@ -147,7 +148,7 @@ final class EventStream implements AutoCloseable {
             } catch (InterruptedException _) {
                 Thread.currentThread().interrupt();
             }
-            failure = arrival == null ? Failure.unanswered(false, turn) : arrival.failure;
+            failure = arrival == null ? unanswered(false) : arrival.failure;
             if (arrival != null && failure == null) {
                 parser.append(arrival.buffers);
                 resume();

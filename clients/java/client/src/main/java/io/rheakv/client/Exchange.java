@@ -97,6 +97,14 @@ abstract class Exchange {
         }
     }
 
+    /** The failure of an attempt whose caller has stopped waiting. */
+    final Failure unanswered(boolean maybeSent) {
+        var failure = Failure.unavailable(endpoint + ": no answer in time", maybeSent);
+        failure.isTimeout = true;
+        failure.turn = turn;
+        return failure;
+    }
+
     final void resume() {
         requireNonNull(subscription).request(1);
     }

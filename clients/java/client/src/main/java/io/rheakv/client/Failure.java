@@ -61,14 +61,6 @@ final class Failure implements Outcome, Cloneable, Serializable {
         return failure;
     }
 
-    /** An attempt whose caller has stopped waiting. */
-    static Failure unanswered(boolean maybeSent, long turn) {
-        var failure = unavailable("no answer in time", maybeSent);
-        failure.isTimeout = true;
-        failure.turn = turn;
-        return failure;
-    }
-
     static Failure ofConnection(String host, Throwable error, boolean maybeSent) {
         Throwable cause = error instanceof CompletionException ? requireNonNullElse(error.getCause(), error) : error;
         var failure = unavailable(host + ": " + cause, maybeSent);

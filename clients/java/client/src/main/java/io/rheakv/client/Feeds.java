@@ -78,7 +78,11 @@ final class Feeds {
         return switch (json.text("kind")) {
             case "put" ->
                 new Change.Put(
-                        key, json.bytes("value").orElse(Bytes.EMPTY), new Version(json.text("version")), previous, isOmitted);
+                        key,
+                        json.bytes("value").orElse(Bytes.EMPTY),
+                        new Version(json.text("version")),
+                        previous,
+                        isOmitted);
             case "expire" -> new Change.Expire(key, previous, isOmitted);
             default -> new Change.Delete(key, previous, isOmitted);
         };

@@ -199,7 +199,7 @@ final class Gateways {
     }
 
     private static boolean isFenced(List<Check> checks, int failedCheck) {
-        return failedCheck >= 0 && failedCheck < checks.size()
+        return (failedCheck >= 0 && failedCheck < checks.size())
                 ? checks.get(failedCheck).isOfLock()
                 : !checks.isEmpty() && checks.stream().allMatch(Check::isOfLock);
     }

@@ -15,7 +15,12 @@ import java.util.Optional;
  * @param time on the store's clock; empty if the change was not recorded, such as one from before history was kept
  */
 public record KeyVersion(
-        Kind kind, Version version, Optional<Bytes> value, Duration ttl, Optional<String> author, Optional<Instant> time) {
+        Kind kind,
+        Version version,
+        Optional<Bytes> value,
+        Duration ttl,
+        Optional<String> author,
+        Optional<Instant> time) {
     /** What happened to the key. */
     public enum Kind {
         PUT,

@@ -23,7 +23,7 @@ public abstract sealed class Lease implements AutoCloseable permits Lock, LiveKe
     private final String description;
     private final long ttl;
     private final long timeout;
-    private final Runnable closer = () -> end(new Failure("CLOSED", "the client is closed"));
+    private final Runnable closer = this::endWithClient;
     /** Has why the lease was lost, or nothing if it was released. */
     private final CompletableFuture<Optional<Failure>> ended = new CompletableFuture<>();
 
@@ -113,6 +113,10 @@ public abstract sealed class Lease implements AutoCloseable permits Lock, LiveKe
         if (isHeld()) {
             var _ = Background.runAfter(Math.min(remaining(), Durations.SECOND), this::watchClock);
         }
+    }
+
+    private void endWithClient() {
+        end(new Failure("CLOSED", "the client is closed"));
     }
 
     private void end(@Nullable Failure loss) {

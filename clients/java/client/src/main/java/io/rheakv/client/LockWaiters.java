@@ -20,7 +20,8 @@ final class LockWaiters {
     /** Runs the wait once it may use a gateway. Returns nothing at the deadline, or if the thread is interrupted. */
     Optional<Lock> inTurn(String name, Deadline deadline, Supplier<Optional<Lock>> wait) {
         var alone = new Waiters(new Semaphore(OPEN_WAITS, true), 1);
-        Semaphore slots = requireNonNull(byName.merge(name, alone, (old, _) -> new Waiters(old.slots, old.count + 1))).slots;
+        Semaphore slots =
+                requireNonNull(byName.merge(name, alone, (old, _) -> new Waiters(old.slots, old.count + 1))).slots;
         try {
             if (!slots.tryAcquire(deadline.remaining(), NANOSECONDS)) {
                 return Optional.empty();

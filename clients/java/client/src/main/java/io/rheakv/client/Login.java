@@ -32,7 +32,8 @@ final class Login {
         if (failure.status == 0) {
             return true;
         }
-        State now = state.updateAndGet(old -> old instanceof Accepted ? new Refused(Deadline.after(REFUSAL_LIMIT)) : old);
+        State now =
+                state.updateAndGet(old -> old instanceof Accepted ? new Refused(Deadline.after(REFUSAL_LIMIT)) : old);
         return now instanceof Refused(Deadline givesUp) && givesUp.remaining() > 0;
     }
 }

@@ -28,7 +28,7 @@ final class LoneExchange extends Exchange {
     Outcome run(Connections connections, Deadline deadline) {
         start(connections, request);
         Outcome result = Futures.await(outcome, deadline.remaining());
-        return result != null ? result : Failure.unanswered(cancel(), turn);
+        return result != null ? result : unanswered(cancel());
     }
 
     @Override

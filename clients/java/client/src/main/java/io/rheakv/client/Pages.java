@@ -45,9 +45,12 @@ final class Pages extends Spliterators.AbstractSpliterator<Entry> {
             return false;
         }
         request.query.put("cursor", cursor);
-        request.query.put("limit", System.nanoTime() - arrived < QUICK_PAGE ? LARGEST_PAGE_ENTRIES : LATER_PAGE_ENTRIES);
+        request.query.put(
+                "limit", System.nanoTime() - arrived < QUICK_PAGE ? LARGEST_PAGE_ENTRIES : LATER_PAGE_ENTRIES);
         request.query.computeIfPresent(
-                "remaining", (_, count) -> Integer.toString(Integer.parseInt(count) - page.entries().size()));
+                "remaining",
+                (_, count) -> Integer.toString(
+                        Integer.parseInt(count) - page.entries().size()));
         read();
         return true;
     }

@@ -81,7 +81,8 @@ final class Request {
             appendEscaped(line.append('/'), key);
         }
         appendQuery(line, '?').append(' ').append(body.length);
-        headers.forEach((name, value) -> line.append(' ').append(name).append(':').append(value));
+        headers.forEach(
+                (name, value) -> line.append(' ').append(name).append(':').append(value));
         return line.toString().getBytes(ISO_8859_1);
     }
 

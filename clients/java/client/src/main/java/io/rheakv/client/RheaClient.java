@@ -38,7 +38,8 @@ public final class RheaClient implements AutoCloseable {
         this.gateways = gateways;
         this.feeds = feeds;
         this.lockWaiters = lockWaiters;
-        this.timeout = Math.min(Durations.millis("a timeout", timeout), Integer.MAX_VALUE * 1000L) * Durations.MILLISECOND;
+        this.timeout =
+                Math.min(Durations.millis("a timeout", timeout), Integer.MAX_VALUE * 1000L) * Durations.MILLISECOND;
     }
 
     /** Returns a client for the mounted Secret of a RheaUser, or the cluster that the RHEA_* variables name. */
@@ -184,7 +185,8 @@ public final class RheaClient implements AutoCloseable {
      * @throws HistoryUnavailableException if no history is kept for the key
      */
     public List<KeyVersion> history(String key) {
-        Json history = gateways.call(Request.forKey(Route.HISTORY, key), deadline()).json();
+        Json history =
+                gateways.call(Request.forKey(Route.HISTORY, key), deadline()).json();
         return history.objects("versions").stream().map(KeyVersion::of).toList();
     }
 
@@ -335,7 +337,8 @@ public final class RheaClient implements AutoCloseable {
         var outage = new Outage();
         Page all = Pages.readAll(gateways, configure(Cache.listRequest(range), new Outage(), options), deadline());
         Request request = configure(range.request(Route.WATCH), outage, options);
-        return new WatchedList(all.entries(), watchAfter(request, outage, all.json().text("position")));
+        return new WatchedList(
+                all.entries(), watchAfter(request, outage, all.json().text("position")));
     }
 
     private static Request configure(Request request, Outage outage, WatchOption[] options) {

@@ -20,7 +20,11 @@ import org.jspecify.annotations.Nullable;
  * @param endpoints URLs without a slash at the end
  * @param directory need not exist, and its files may be replaced at any time
  */
-record Settings(List<String> endpoints, Path directory, @Nullable Path tokenFile, @Nullable String user) {
+record Settings(
+        List<String> endpoints,
+        Path directory,
+        @Nullable Path tokenFile,
+        @Nullable String user) {
     private static final Pattern GATEWAY_URL = Pattern.compile("https?://\\S+");
     private static final Pattern PD_ADDRESS = Pattern.compile("([\\w.-]+|\\[[\\p{XDigit}:.]+]):\\d{1,5}");
 
@@ -80,7 +84,8 @@ record Settings(List<String> endpoints, Path directory, @Nullable Path tokenFile
             if (GATEWAY_URL.matcher(entry).matches()) {
                 urls.add(entry);
             } else if (!PD_ADDRESS.matcher(entry).matches()) {
-                throw Failure.invalid("RHEA_ENDPOINTS: \"" + entry + "\" is neither a gateway's URL nor PD's host:port");
+                throw Failure.invalid(
+                        "RHEA_ENDPOINTS: \"" + entry + "\" is neither a gateway's URL nor PD's host:port");
             }
         }
         if (urls.isEmpty()) {

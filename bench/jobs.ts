@@ -6,6 +6,7 @@ import { connect } from "@rhea/client/env-node";
 import { launchGateway } from "../e2e/harness/gateway.js";
 import { interceptPackets, interceptSyncs } from "./cloud/faults.js";
 import { withGoProgram } from "./etcd/go-program.js";
+import { buildJavaProgram, startJavaProgram, type JavaProgram } from "./etcd/java-program.js";
 import { withPythonProgram } from "./etcd/python-program.js";
 import { RHEA, etcdOf } from "./etcd/subjects.js";
 import { median, ratioOf } from "./kv/results.js";
@@ -18,6 +19,7 @@ const JOBS = [
   "node-list:1",
   "keyspace-put:64,keyspace-get:64,keyspace-list:1",
   "python-put:64,python-get:64,python-txn:64,python-put:1,python-get:1,python-list:1",
+  "java-put:64,java-get:64,java-put:1,java-get:1,java-list:1",
 ].join();
 /** Writes the keys, and prints no rate. */
 const LOAD = "load:64";
@@ -26,13 +28,21 @@ const LISTED = { prefix: "jobs/k/", keys: 20_000 };
 
 const text = (value: string) => ({ type: "string", default: value }) as const;
 const { values: flags } = parseArgs({
-  options: { etcd: text("etcd"), only: text(JOBS), rounds: text("3"), seconds: text("2"), cloud: { type: "boolean" } },
+  options: {
+    etcd: text("etcd"),
+    only: text(JOBS),
+    rounds: text("3"),
+    seconds: text("2"),
+    "jvm-warm-up": text("60"),
+    cloud: { type: "boolean" },
+  },
 });
 const [rounds, seconds] = [wholeNumber("rounds", flags.rounds), wholeNumber("seconds", flags.seconds)];
+const jvmWarmUpSeconds = wholeNumber("jvm-warm-up", flags["jvm-warm-up"]);
 const cloud = flags.cloud && { setRoundTrip: await interceptPackets("jobs"), delaySyncs: await interceptSyncs("jobs") };
 
 const jobsOf = (prefix: string): string[] =>
-  flags.only.split(",").filter((job) => (/^(node|keyspace|python)-/.exec(job)?.[0] ?? "") === prefix);
+  flags.only.split(",").filter((job) => (/^(node|keyspace|python|java)-/.exec(job)?.[0] ?? "") === prefix);
 
 /** Runs a job, such as `put:64`, and gives its rate per second. */
 type Runner = (job: string) => Promise<number>;
@@ -76,6 +86,25 @@ async function compare(name: string, job: string, etcd: Runner, rhea: Runner): P
   say(`${name}: etcd ${number(theirs)}/s, Rhea ${number(ours)}/s, ratio ${ratioOf(pairs)}`);
 }
 
+async function compareFromJava(etcdEndpoints: string, gatewayUrl: string): Promise<void> {
+  const jar = await buildJavaProgram();
+  using etcd = startJavaProgram(jar, "etcd", etcdEndpoints);
+  using rhea = startJavaProgram(jar, "rhea", gatewayUrl);
+  for (const name of jobsOf("java-")) {
+    const job = name.slice("java-".length);
+    const isWarm = [await etcd.warmUp(job, jvmWarmUpSeconds), await rhea.warmUp(job, jvmWarmUpSeconds)];
+    const [theirs, ours]: [number[], number[]] = [[], []];
+    const runner = (program: JavaProgram, cpuUs: number[]) => async () => {
+      const { perSec, cpuUsPerStep } = await program.run(job, seconds);
+      cpuUs.push(cpuUsPerStep);
+      return perSec;
+    };
+    await compare(name, job, runner(etcd, theirs), runner(rhea, ours));
+    say(`  the JVM's CPU time for a step: etcd ${number(median(theirs))} µs, Rhea ${number(median(ours))} µs`);
+    if (isWarm.includes(false)) say("  a JVM was still compiling: raise --jvm-warm-up");
+  }
+}
+
 const delays = cloud ? `, with round trips of ${CLOUD.roundTripMs} ms and syncs of ${CLOUD.syncMs} ms` : "";
 sayMachine(`jobs: PD, 3 stores and one gateway beside 3 members of etcd, without TLS${delays}`);
 await withGoProgram("./jobs", (program) =>
@@ -102,6 +131,7 @@ await withGoProgram("./jobs", (program) =>
           await withPythonProgram((python) =>
             compareAll("python-", runnerOf(python, "etcd", endpoints.join()), runnerOf(python, "rhea", gateway.url)),
           );
+        if (jobsOf("java-").length > 0) await compareFromJava(endpoints.join(), gateway.url);
         if (jobsOf("keyspace-").length > 0)
           await RHEA.use(async (stores) => {
             const keyspace = runnerOf([program], "etcd", stores.endpoints.join());

@@ -47,6 +47,7 @@ const CHECKS = [
   { name: "generated code is fresh", commands: [["node", "scripts/fresh.mjs"]] },
   { name: "API reference", commands: [["node", "scripts/docs.mjs"]] },
   { name: "Go client", commands: [["bash", "clients/check", "go"]] },
+  { name: "Java client", commands: [["bash", "clients/check", "java"]] },
   { name: "Python client", commands: [["bash", "clients/check", "python"]] },
   { name: "links", commands: [["node", "scripts/links.mjs"]] },
 ];

@@ -57,9 +57,18 @@ jobs:
         with:
           go-version-file: e2e/etcd-programs/go.mod
           cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Install Maven 3.10
+        run: |
+          curl -fsS --retry 3 https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/apache-maven-3.10.3-bin.tar.gz |
+            tar -xz -C "$RUNNER_TEMP"
+          echo "$RUNNER_TEMP/apache-maven-3.10.3/bin" >>"$GITHUB_PATH"
       - name: Test as root, which Kubernetes and the disk fault tests need
         env:
           DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}

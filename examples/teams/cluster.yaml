@@ -4,7 +4,7 @@ kind: RheaCluster
 metadata: { name: demo, namespace: rhea }
 spec:
   stores: { replicas: 3 }
-  gateway: {} # for the Go and Python clients
+  gateway: {} # for the Go, Java and Python clients
   teams:
     namespaceSelector:
       matchLabels: { example.com/rhea: demo }

@@ -16,6 +16,8 @@
 
   <modules>
     <module>client</module>
+    <module>junit</module>
+    <module>spring-boot-starter</module>
   </modules>
 
   <properties>

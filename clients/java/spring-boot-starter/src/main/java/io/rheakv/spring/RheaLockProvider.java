@@ -1,0 +1,118 @@
+package io.rheakv.spring;
+
+import io.rheakv.client.Condition;
+import io.rheakv.client.ConditionFailedException;
+import io.rheakv.client.Expiry;
+import io.rheakv.client.RheaClient;
+import io.rheakv.client.RheaException;
+import io.rheakv.client.Txn;
+import io.rheakv.client.Version;
+import java.time.Duration;
+import java.util.Optional;
+import net.javacrumbs.shedlock.core.AbstractSimpleLock;
+import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.LockException;
+import net.javacrumbs.shedlock.support.Utils;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+
+/**
+ * Keeps each ShedLock lock in the key {@code NAME.shedlock}, and takes its fencing tokens from the sequence of that
+ * name. The key's TTL ends the lock, so the clocks of the pods do not matter.
+ *
+ * <p>The client's own locks do not fit: they renew themselves and end with a release, whereas ShedLock's last for a
+ * fixed time, even after their process has exited.
+ */
+public final class RheaLockProvider implements ExtensibleLockProvider {
+    private static final Log LOG = LogFactory.getLog(RheaLockProvider.class);
+
+    private final RheaClient client;
+
+    public RheaLockProvider(RheaClient client) {
+        this.client = client;
+    }
+
+    @Override
+    public Optional<SimpleLock> lock(LockConfiguration configuration) {
+        long began = System.nanoTime();
+        try {
+            JobLock lock = acquire(configuration.getName(), configuration.getLockAtMostFor());
+            lock.enter();
+            return Optional.of(new Held(lock, configuration, began));
+        } catch (ConditionFailedException _) {
+            return Optional.empty();
+        } catch (RheaException e) {
+            throw new LockException("cannot take lock \"" + configuration.getName() + "\": " + e.getMessage(), e);
+        }
+    }
+
+    /** The token is taken between two writes of an unchanged key, so no later holder can have taken a lower one. */
+    private JobLock acquire(String name, Duration atMostFor) {
+        String key = name + ".shedlock";
+        String holder = Utils.getHostname();
+        Version claim = client.put(key, "claimed by " + holder, Condition.ifAbsent(), Expiry.after(atMostFor));
+        try {
+            var lock = new JobLock(client, name, key, client.sequence(key, 1) + 1, holder);
+            client.put(key, lock.value, Condition.ifVersion(claim), Expiry.keep());
+            return lock;
+        } catch (RheaException e) {
+            release(name, () -> client.delete(key, Condition.ifVersion(claim)));
+            throw e;
+        }
+    }
+
+    /** Works after an interrupt, such as that of a shutdown. It throws nothing, which would hide the job's failure. */
+    private static void release(String name, Runnable write) {
+        boolean wasInterrupted = Thread.interrupted();
+        try {
+            write.run();
+        } catch (ConditionFailedException _) {
+            LOG.warn("Lock \"" + name + "\" ended before its job did: lockAtMostFor may be too short");
+        } catch (RheaException e) {
+            LOG.warn("Lock \"" + name + "\" is left to expire: " + e.getMessage());
+        } finally {
+            if (wasInterrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    private final class Held extends AbstractSimpleLock {
+        private final JobLock lock;
+        /** When {@code lockAtLeastFor} began, as {@link System#nanoTime()}. */
+        private final long began;
+
+        Held(JobLock lock, LockConfiguration configuration, long began) {
+            super(configuration);
+            this.lock = lock;
+            this.began = began;
+        }
+
+        @Override
+        protected void doUnlock() {
+            lock.leave();
+            Duration left = lockConfiguration.getLockAtLeastFor().minusNanos(System.nanoTime() - began);
+            Txn txn = left.toMillis() > 0
+                    ? new Txn().put(lock.key, "was " + lock.value, Expiry.after(left))
+                    : new Txn().delete(lock.key);
+            release(lock.name, () -> client.commit(txn.check(lock.check())));
+        }
+
+        @Override
+        protected Optional<SimpleLock> doExtend(LockConfiguration extended) {
+            long now = System.nanoTime();
+            var expiry = Expiry.after(extended.getLockAtMostFor());
+            try {
+                client.commit(new Txn().check(lock.check()).put(lock.key, lock.value, expiry));
+                return Optional.of(new Held(lock, extended, now));
+            } catch (ConditionFailedException _) {
+                lock.leave(); // ShedLock refuses to unlock after this.
+                return Optional.empty();
+            } catch (RheaException e) {
+                throw new LockException("cannot extend lock \"" + lock.name + "\": " + e.getMessage(), e);
+            }
+        }
+    }
+}

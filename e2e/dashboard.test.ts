@@ -6,8 +6,10 @@ import { request } from "node:https";
 import type { RheaClient } from "@rhea/client";
 import { nodeRng } from "@rhea/common/env-node";
 import { CLI_MANAGER, declarationOf, nativeStore, syncData } from "@rhea/operator";
+import { closersPerTest } from "@rhea/testkit";
 import type { Browser, Page } from "playwright-core";
 import { assertAccessible } from "./harness/accessibility.js";
+import { dashboardWithLaggingStore, dashboardWithMove } from "./harness/altered-dashboard.js";
 import { PHONE, assertFitsWidth, launchBrowser } from "./harness/browser.js";
 import { launchDashboard } from "./harness/dashboard.js";
 import { newTenantCa } from "./harness/tenant-ca.js";
@@ -25,6 +27,7 @@ describe("the dashboard", function () {
   let page: Page;
   let url: string;
   let errors: string[];
+  const closers = closersPerTest();
 
   async function serve(role: string, name: string) {
     const tls = tlsFlags(await cluster.certificate(role, name), "--");
@@ -159,6 +162,21 @@ describe("the dashboard", function () {
     await seeHealth("Healthy");
   });
 
+  it("neither promises fault tolerance nor asks for another store while one lags", async () => {
+    await page.goto(closers.keep(await dashboardWithLaggingStore(kv, "store-1")).url);
+    await seeHealth("Degraded");
+    await page.getByText("store-1 is catching up").waitFor({ timeout: 200_000 });
+    const summary = await page.locator(".summary").innerText();
+    assert.match(summary, /Under-replicated regions.*If one store failed, up to \d+ regions/s);
+    assert.doesNotMatch(summary, /would stay available|add a store/i);
+  });
+
+  it("begins Activity with the moves that are running, and not with a rollout that is complete", async () => {
+    await page.goto(`${closers.keep(await dashboardWithMove(kv)).url}#/activity`);
+    await seeOnScreen("[aria-label=Rebalancing] p", "1 moving");
+    assert.match(await page.locator("main").innerText(), /Rebalancing.*Operator.*balance-region.*Complete/s);
+  });
+
   it("calls nothing lost while a PD that has restarted awaits its stores", async () => {
     await open("overview");
     await seeHealth("Healthy");
@@ -183,6 +201,7 @@ describe("the dashboard", function () {
     await seeHealth("Healthy");
     await open("users");
     await seeRow(/^app-0serving/);
+    await forbid(/Unavailable|without a quorum|not sending heartbeats/);
     cluster.processes.get(PD)!.kill("SIGSTOP");
     try {
       await see(/PD is unreachable. Cluster data is \d+ s old/);
@@ -197,6 +216,8 @@ describe("the dashboard", function () {
         assert.equal(await page.locator("main .good, tbody .leader").count(), 0, view);
         assert.doesNotMatch(await page.locator("main").innerText(), /healthy|up for|stay available/, view);
       }
+      // By then, PD has had no heartbeat for longer than it takes to consider a store disconnected.
+      await page.getByText(/Cluster data is ([3-5]\d s|\d+ min) old/).waitFor({ timeout: 60_000 });
     } finally {
       cluster.processes.get(PD)!.kill("SIGCONT");
     }

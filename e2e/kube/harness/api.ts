@@ -3,7 +3,9 @@
  * asking costs no new program each time. Called by lanes; specs use the lane's calls.
  */
 import { spawn } from "node:child_process";
-import { Agent, request } from "node:http";
+import { once } from "node:events";
+import { Agent, get, request, type IncomingMessage } from "node:http";
+import { createInterface } from "node:readline";
 import { pathOf, type Kind, type KubeObject } from "./kinds.js";
 
 /** What the API server answered instead of what was asked for. */
@@ -112,6 +114,22 @@ export async function getObject<T extends KubeObject>(
 export async function listObjects<T extends KubeObject>(kind: Kind, namespace: string, labels = ""): Promise<T[]> {
   const query = labels === "" ? "" : `?labelSelector=${encodeURIComponent(labels)}`;
   return (await json<{ items: T[] }>({ method: "GET", path: `${pathOf(kind, namespace)}${query}` })).items;
+}
+
+/** Yields every version of an object after the given one, until the API server ends the watch or `signal` aborts. */
+export async function* watchObject<T extends KubeObject>(
+  kind: Kind,
+  { metadata: { namespace = "", name, resourceVersion = "" } }: T,
+  signal: AbortSignal,
+): AsyncGenerator<T> {
+  const query = new URLSearchParams({ watch: "true", fieldSelector: `metadata.name=${name}`, resourceVersion });
+  const url = `http://127.0.0.1:${await proxyPort()}${pathOf(kind, namespace)}?${query.toString()}`;
+  const [answer] = (await once(get(url, { signal }), "response")) as [IncomingMessage];
+  for await (const line of createInterface({ input: answer })) {
+    const { type, object } = JSON.parse(line) as { type?: string; object: T };
+    if (type !== "MODIFIED") throw new Error(`the watch of ${kind} ${name} got ${line}`);
+    yield object;
+  }
 }
 
 export interface ApplyOptions {

@@ -10,8 +10,12 @@ const GET = `
 const authorization = "Bearer " + fs.readFileSync(process.argv[2]);
 fetch(process.argv[1], { headers: { authorization } }).then(async (r) => console.log(r.status, await r.text()));`;
 
-/** Resolves when the cluster and the team's data are Ready, and the team's pod runs. */
-export async function applyGatewayExample(platform: Lane, team: Lane): Promise<void> {
+/**
+ * Resolves when the cluster and the team's data are Ready, and the team's pod runs.
+ *
+ * @param spec fields that replace those of the example's RheaCluster
+ */
+export async function applyGatewayExample(platform: Lane, team: Lane, spec: object = {}): Promise<void> {
   const documents = (file: string) =>
     parseAllDocuments(
       readFileSync(new URL(`../../../examples/gateway/${file}`, import.meta.url), "utf8")
@@ -28,6 +32,7 @@ export async function applyGatewayExample(platform: Lane, team: Lane): Promise<v
   for (const document of [...documents("team.yaml"), ...documents("cluster.yaml")]) {
     const isCluster = document.get("kind") === "RheaCluster";
     if (isCluster) for (const part of ["pd", "stores", "regions"]) document.setIn(["spec", part, "replicas"], 1);
+    if (isCluster) for (const [field, value] of Object.entries(spec)) document.setIn(["spec", field], value);
     if (document.get("kind") === "Pod") {
       for (const [field, value] of Object.entries(container)) document.setIn(["spec", "containers", 0, field], value);
       document.addIn(["spec", "volumes"], { name: "programs", emptyDir: {} });

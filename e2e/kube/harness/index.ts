@@ -44,7 +44,7 @@ export { startCertManager, type CertManager } from "./cert-manager.js";
 export { certificateIn, endOverlap, secretTexts, untilServed } from "./certificates.js";
 export { startFlux, type Flux } from "./flux.js";
 export { startGitServer, type GitServer } from "./git-server.js";
-export { startTeamProgram } from "./team-program.js";
+export { runTeamProgram, startTeamProgram } from "./team-program.js";
 export { startS3, type S3Server } from "./s3.js";
 export { DEFAULT_DENY, untilReaches, type Targets } from "./network.js";
 export { writeKubeconfig, writePersonKubeconfig } from "./kubeconfig.js";

@@ -75,6 +75,7 @@ const KINDS = {
   ConfigMap: core("configmaps"),
   Endpoints: core("endpoints"),
   Event: core("events"),
+  LimitRange: core("limitranges"),
   Namespace: core("namespaces", false),
   Node: core("nodes", false),
   PersistentVolume: core("persistentvolumes", false),

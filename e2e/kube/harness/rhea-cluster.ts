@@ -6,7 +6,7 @@ import type { Admin, ConnectOptions, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
 import type { RheaClusterStatus } from "@rhea/operator";
-import type { ApplyOptions } from "./api.js";
+import { watchObject, type ApplyOptions } from "./api.js";
 import { glance } from "./dump.js";
 import type { Condition, Kind, KubeObject, Manifest, Pod, Secret } from "./kinds.js";
 import { sleep, until } from "./wait.js";
@@ -23,6 +23,7 @@ export interface StoreStatus {
   readonly ready?: boolean;
   readonly regions?: number;
   readonly node?: string;
+  readonly volumeSize?: string;
 }
 
 /** A RheaCluster, as far as specs look into it. */
@@ -35,6 +36,8 @@ export interface RheaClusterObject extends KubeObject {
     readonly blocked?: readonly { readonly reason: string }[];
     readonly regions?: { readonly total?: number; readonly underReplicated?: number; readonly noQuorum?: number };
     readonly replicas?: number;
+    readonly wantedReplicas?: number;
+    readonly rebalancing?: string;
     readonly rollout?: RheaClusterStatus["rollout"];
     readonly gateway?: RheaClusterStatus["gateway"];
     readonly selector?: string;
@@ -196,6 +199,25 @@ export class RheaClusterHandle {
     while ((await Promise.race([done, sleep(500)])) !== true) await poll();
     await poll();
     return [...names.values()].slice(existing);
+  }
+
+  /** Returns every version that the RheaCluster has had while `action` ran. It watches, and so misses none. */
+  async versionsDuring(action: () => Promise<void>): Promise<RheaClusterObject[]> {
+    const first = await until(`RheaCluster ${this.name}`, () => this.get(), 30_000);
+    const versions = [first];
+    const stop = new AbortController();
+    const watch = async () => {
+      for await (const version of watchObject("RheaCluster", first, stop.signal)) versions.push(version);
+      throw new Error(`the watch of ${this.name} has ended`);
+    };
+    const act = async () => {
+      await action();
+      const last = (await this.get())?.metadata.resourceVersion;
+      const hasLast = async () => versions.some(({ metadata }) => metadata.resourceVersion === last);
+      await until(`the watch of ${this.name} has caught up`, hasLast, 30_000);
+    };
+    await Promise.race([watch(), act()]).finally(() => stop.abort());
+    return versions;
   }
 
   /** The address of its placement driver for clients. */

@@ -33,3 +33,18 @@ export async function startTeamProgram(team: Lane): Promise<void> {
   const saved = await team.exec("app", ["node", "-e", save], { input: readFileSync(program, "base64") });
   assert.equal(saved.code, 0, saved.err);
 }
+
+/**
+ * Runs the program of {@link startTeamProgram} below the prefix `NAMESPACE/NAME/`. The result stops it and returns its
+ * output, or throws if the program has failed.
+ */
+export function runTeamProgram(team: Lane, mode: "witness" | "load", name: string): () => Promise<string> {
+  const prefix = `${team.namespace}/${name}/`;
+  const ended = team.exec("app", ["/programs/team", mode, prefix], { timeoutMs: 30 * 60_000 });
+  return async () => {
+    await team.exec("app", ["rheactl", "put", `${prefix}stop`, "now"]);
+    const { code, out, err } = await ended;
+    assert.equal(code, 0, out + err);
+    return out.trim();
+  };
+}

@@ -8,6 +8,7 @@ import {
   killOperator,
   note,
   operatorReady,
+  runTeamProgram,
   startTeamProgram,
   timed,
   until,
@@ -46,18 +47,6 @@ describe("the rollout and scaling of gateways", function () {
   const untilReplicas = (what: string, test: (ready: number) => boolean) =>
     demo.until(what, ({ status }) => test(status?.gateway?.readyReplicas ?? 0), WAIT_MS);
 
-  /** Starts the Go program. The result stops it, and returns its output. */
-  function start(mode: "witness" | "load", name: string): () => Promise<string> {
-    const prefix = `${team.namespace}/${name}/`;
-    const ended = team.exec("app", ["/programs/team", mode, prefix], { timeoutMs: 8 * WAIT_MS });
-    return async () => {
-      await team.exec("app", ["rheactl", "put", `${prefix}stop`, "now"]);
-      const { code, out, err } = await ended;
-      assert.equal(code, 0, out + err);
-      return out.trim();
-    };
-  }
-
   /** On a new connection, which may lead to any gateway. It fails if that one is killed. */
   async function putLargeValue(): Promise<void> {
     const { data = {} } = (await team.get<Secret>("Secret", "app-rhea")) ?? {};
@@ -74,7 +63,7 @@ describe("the rollout and scaling of gateways", function () {
   it("keep calls in their zone when told to, and not by default while a zone has one", async () => {
     await applyGatewayExample(lane, team);
     await startTeamProgram(team);
-    stopWitness = start("witness", "throughout");
+    stopWitness = runTeamProgram(team, "witness", "throughout");
     const distribution = () => field("service/demo-gateway", ".spec.trafficDistribution");
     assert.equal(await distribution(), "");
     await change({ gateway: { service: { trafficDistribution: "PreferSameZone" } } });
@@ -122,9 +111,9 @@ describe("the rollout and scaling of gateways", function () {
   it("scale out under load and back, and no watch or lock is lost", async () => {
     const autoscale = { minReplicas: 2, maxReplicas: 3, targetBusyPercent: 15, scaleInDelaySeconds: 10 };
     await change({ gateway: { autoscale } });
-    const stopLoad = start("load", "load");
+    const stopLoad = runTeamProgram(team, "load", "load");
     const out = await timed(() => untilReplicas("a third gateway is ready", (ready) => ready === 3));
-    const stopLateWitness = start("witness", "late");
+    const stopLateWitness = runTeamProgram(team, "witness", "late");
     const watchesOf = async ({ status }: Pod) =>
       Number(/^rhea_gateway_waiting_requests (\d+)/m.exec(await metricsOf(`${status?.podIP}:7411`))?.[1]);
     const watches = async () => Promise.all((await gateways()).map(watchesOf));

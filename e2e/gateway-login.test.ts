@@ -9,9 +9,11 @@ import { listenOn, nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
 import { policyCallsOf } from "@rhea/proto";
 import { Driver } from "./clients/driver.js";
+import { JavaHost } from "./clients/java-host.js";
 import { exportedExpiry, expiryIn } from "./harness/certificate-expiry.js";
 import { PYTHON, go, hasClientTools } from "./harness/clients.js";
 import { startNginx } from "./harness/nginx.js";
+import { hasJavaTools } from "./harness/java.js";
 import { inClone } from "./harness/page.js";
 import { responseTo } from "./harness/probes.js";
 import { PROGRAMS, areInstalled, launch, run, until, type Running } from "./harness/process.js";
@@ -141,17 +143,20 @@ describe("a gateway under TLS", function () {
       assert.match(await text(await send(`/v1/${path}`, ada)), /PERMISSION_DENIED/);
   });
 
-  it("lets the Go and Python clients log in (needs Go and .ci/install python-client)", async function () {
-    if (!hasClientTools()) this.skip();
+  it("lets the Go, Java and Python clients log in (needs Go and .ci/install python-client java)", async function () {
+    if (!hasClientTools() || !hasJavaTools()) this.skip();
     const { certFile } = await cluster.certificate("client", "ada");
     const [withCertificate, withToken] = [dirname(certFile), cluster.dataDir("pod")];
     mkdirSync(withToken);
     writeFileSync(join(withToken, "ca.crt"), ca);
     writeFileSync(join(withToken, "token"), tokenOf("ada"));
     await go(["build", "-o", cluster.dataDir("driver"), "."], inClone("e2e/clients/driver"));
-    for (const command of [[cluster.dataDir("driver")], [PYTHON, inClone("e2e/clients/driver/main.py"), "blocking"]])
+    const commands = [[cluster.dataDir("driver")], [PYTHON, inClone("e2e/clients/driver/main.py"), "blocking"]];
+    const env = { PYTHONPATH: inClone("clients/python/src") };
+    using java = await JavaHost.start();
+    for (const command of [...commands, undefined])
       for (const directory of [withCertificate, withToken]) {
-        const client = new Driver([...command, directory, url], { PYTHONPATH: inClone("clients/python/src") });
+        const client = command ? new Driver([...command, directory, url], env) : java.driver([directory, url]);
         try {
           assert.equal((await client.call<{ value: string }>("get", { key: "ada/1" })).value, "ada");
           await assert.rejects(client.call("put", { key: "bob/1", value: "" }), { code: "PERMISSION_DENIED" });

@@ -8,8 +8,10 @@ import type { RheaClient } from "@rhea/client";
 import type { TlsFiles } from "@rhea/common";
 import { folderPerSuite } from "@rhea/testkit";
 import { Driver, type Entry } from "./clients/driver.js";
+import { JavaHost } from "./clients/java-host.js";
 import { PYTHON, go, hasClientTools, installPythonClient } from "./harness/clients.js";
 import { companyCa, companyLeaf } from "./harness/company-pki.js";
+import { hasJavaTools } from "./harness/java.js";
 import { inClone } from "./harness/page.js";
 import { responseTo } from "./harness/probes.js";
 import { PROGRAMS, launch, until } from "./harness/process.js";
@@ -71,13 +73,16 @@ for (const key of [
       }
     });
 
-    it("serves the Go and Python clients (needs Go and .ci/install python-client)", async function () {
-      if (!hasClientTools()) this.skip();
+    it("serves the Go, Java and Python clients (needs Go and .ci/install python-client java)", async function () {
+      if (!hasClientTools() || !hasJavaTools()) this.skip();
       await go(["build", "-o", folder("driver"), "."], inClone("e2e/clients/driver"));
       const env = await installPythonClient(folder());
       const python = [PYTHON, inClone("e2e/clients/driver/main.py")];
-      for (const command of [[folder("driver")], [...python, "blocking"], [...python, "asyncio"]]) {
-        const driver = new Driver([...command, dirname(ada.caFile), gatewayUrl], env);
+      const commands = [[folder("driver")], [...python, "blocking"], [...python, "asyncio"]];
+      const args = [dirname(ada.caFile), gatewayUrl];
+      using java = await JavaHost.start();
+      for (const command of [...commands, undefined]) {
+        const driver = command ? new Driver([...command, ...args], env) : java.driver(args);
         const entry = await driver.call<Entry>("get", { key: "a" }).finally(() => driver.signal("SIGKILL"));
         assert.equal(entry.value, "1");
       }

@@ -18,9 +18,11 @@ import { TUNNEL_PATH, gatewayNet, grpcNet } from "@rhea/rpc";
 import { SignJWT, UnsecuredJWT, decodeJwt, type JWTPayload } from "jose";
 import { WebSocket, createWebSocketStream } from "ws";
 import { Driver } from "./clients/driver.js";
+import { JavaHost } from "./clients/java-host.js";
 import { PYTHON, go, hasClientTools } from "./harness/clients.js";
 import { LoginGateway } from "./harness/login-gateway.js";
 import { AUDIENCE, OidcIssuer, logInAt } from "./harness/oidc-issuer.js";
+import { hasJavaTools } from "./harness/java.js";
 import { inClone } from "./harness/page.js";
 import { responseTo } from "./harness/probes.js";
 import { PROGRAMS, areInstalled, launch, until } from "./harness/process.js";
@@ -354,13 +356,17 @@ describe("logins of people and jobs", function () {
     runner.close();
   });
 
-  it("lets the Go and Python clients log in with a token file (needs Go and .ci/install python-client)", async function () {
-    if (!hasClientTools()) this.skip();
+  it("lets the Go, Java and Python clients log in with a token file (needs Go and .ci/install python-client java)", async function () {
+    if (!hasClientTools() || !hasJavaTools()) this.skip();
     const { user, tokenFile } = await job();
     const env = { PYTHONPATH: inClone("clients/python/src"), RHEA_TOKEN_FILE: tokenFile, RHEA_USER: user };
     await go(["build", "-o", cluster.dataDir("driver"), "."], inClone("e2e/clients/driver"));
-    for (const command of [[cluster.dataDir("driver")], [PYTHON, inClone("e2e/clients/driver/main.py"), "blocking"]]) {
-      const [client, key] = [new Driver([...command, gateway.at(), gateway.url], env), `billing/${command.length}`];
+    const commands = [[cluster.dataDir("driver")], [PYTHON, inClone("e2e/clients/driver/main.py"), "blocking"]];
+    const args = [gateway.at(), gateway.url];
+    using java = await JavaHost.start();
+    for (const command of [...commands, undefined]) {
+      const client = command ? new Driver([...command, ...args], env) : java.driver(args, env);
+      const key = `billing/${command?.length ?? "java"}`;
       await client.call("put", { key, value: "1" }).finally(() => client.signal("SIGKILL"));
       assert.match((await authorOf(key)) ?? "", /^ci: repo:shop\/billing /);
     }

@@ -1,17 +1,22 @@
-/** One list of scenarios for the Go client and both Python clients, on a real cluster. */
+/** One list of scenarios for the Go and Java clients and both Python clients, on a real cluster. */
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { folderPerSuite } from "@rhea/testkit";
 import { setBoundary } from "../harness/boundaries.js";
 import { PYTHON, go, hasClientTools, installPythonClient, output } from "../harness/clients.js";
 import { launchGateway } from "../harness/gateway.js";
 import { HandCluster } from "../harness/hand-cluster.js";
+import { buildJava, hasJavaTools } from "../harness/java.js";
 import { inClone } from "../harness/page.js";
 import { killAll } from "../harness/process.js";
 import { Driver, WAIT_MS, type WatchEvent } from "./driver.js";
 import { FaultyProxy } from "./faulty-proxy.js";
+import { JavaHost } from "./java-host.js";
+import { runJavaReadme } from "./java-readme.js";
 import { runGoReadme, runPythonReadme } from "./readmes.js";
 import { eventually, type Scene } from "./scenario.js";
+import { CACHE_SCENARIOS } from "./scenarios/caches.js";
 import { CREDENTIAL_SCENARIOS } from "./scenarios/credentials.js";
 import { HISTORY_SCENARIOS } from "./scenarios/history.js";
 import { KEY_SCENARIOS } from "./scenarios/keys.js";
@@ -26,11 +31,12 @@ const SCENARIOS = {
   ...HISTORY_SCENARIOS,
   ...RETRY_SCENARIOS,
   ...WATCH_SCENARIOS,
+  ...CACHE_SCENARIOS,
   ...LEASE_SCENARIOS,
   ...CREDENTIAL_SCENARIOS,
 };
 
-describe("the Go and Python clients (need Go and .ci/install python-client)", function () {
+describe("the Go, Java and Python clients (need Go and .ci/install python-client java)", function () {
   this.timeout(600_000);
   const folder = folderPerSuite();
   const cleanups: (() => void)[] = [];
@@ -38,17 +44,19 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
   let kv: RheaClient;
   let gateways: Awaited<ReturnType<typeof launchGateway>>[];
   let env: NodeJS.ProcessEnv;
+  let java: JavaHost | undefined;
   let scenes = 0;
 
   const newGateway = () => launchGateway(cluster!.pdAddresses.join());
 
   before(async function () {
-    if (!hasClientTools()) this.skip();
+    if (!hasClientTools() || !hasJavaTools()) this.skip();
     cluster = new HandCluster(folder(), "clients", 1);
     cluster.storeFlags = ["--changelog.max-bytes", "2Mi"];
-    [kv, env] = await Promise.all([
+    [kv, env, java] = await Promise.all([
       cluster.open(),
       installPythonClient(folder()),
+      JavaHost.start(),
       go(["build", "-o", folder("driver"), "."], inClone("e2e/clients/driver")),
     ]);
     await setBoundary(kv.admin, "scene/", true);
@@ -58,6 +66,7 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
     for (const cleanup of cleanups.splice(0)) cleanup();
   });
   after(async () => {
+    java?.close();
     await cluster?.close();
     await killAll();
   });
@@ -71,11 +80,16 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
   /** Runs it for all clients at once, because most of its time is spent waiting. */
   async function withEachClient(scenario: (scene: Scene) => Promise<void>): Promise<void> {
     const python = [PYTHON, inClone("e2e/clients/driver/main.py")];
-    const commands = { go: [folder("driver")], blocking: [...python, "blocking"], asyncio: [...python, "asyncio"] };
-    const runs = Object.entries(commands).map(async ([name, command]) => {
+    const starters: Record<string, (args: string[], variables: NodeJS.ProcessEnv) => Driver> = {
+      go: (args, variables) => new Driver([folder("driver"), ...args], variables),
+      java: (args, variables) => java!.driver(args, variables),
+      blocking: (args, variables) => new Driver([...python, "blocking", ...args], variables),
+      asyncio: (args, variables) => new Driver([...python, "asyncio", ...args], variables),
+    };
+    const runs = Object.entries(starters).map(async ([name, start]) => {
       const [id, proxy] = [++scenes, await proxyTo(0)];
-      const connect = (urls: readonly string[], credentialsDir = "") => {
-        const driver = new Driver([...command, credentialsDir, ...urls], env);
+      const connect = (urls: readonly string[], credentialsDir = "", variables = {}) => {
+        const driver = start([credentialsDir, ...urls], { ...env, ...variables });
         cleanups.push(() => driver.signal("SIGKILL"));
         return driver;
       };
@@ -114,7 +128,7 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
    * batches and cut watches, gateways and leaders are killed, and the counters' region splits and merges.
    */
   async function countThroughFaults(increments: number, { removesSessions = false } = {}): Promise<void> {
-    const middles = [1, 2, 3].map((offset) => `scene/${scenes + offset}/5`);
+    const middles = [1, 2, 3, 4].map((offset) => `scene/${scenes + offset}/5`);
     const setBoundaries = async (isWanted: boolean) => {
       for (const key of middles) await setBoundary(kv.admin, key, isWanted);
     };
@@ -176,6 +190,8 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
 
   it("runs the README of the installed wheel", () => runPythonReadme(folder(), env, gateways[0]!.url));
 
+  it("runs the Java README in a project of its own", () => runJavaReadme(folder("java"), kv, gateways[0]!.url));
+
   it("passes the clients' own tests", async () => {
     const seed = { SEED: process.env["SEED"] ?? process.env["DEFAULT_SEED"] ?? "1" };
     assert.match(
@@ -184,5 +200,9 @@ describe("the Go and Python clients (need Go and .ci/install python-client)", fu
     );
     const tests = [PYTHON, "-B", "-m", "unittest", "discover", inClone("clients/python/tests")];
     await output(tests, folder(), { ...env, ...seed, RHEA_URL: gateways[0]!.url });
+    const build = await buildJava();
+    const module = join(build.tree, "clients/java/client");
+    const report = await build.maven(["surefire:test"], module, { ...seed, RHEA_URL: gateways[0]!.url });
+    assert.match(report, /Tests run: [1-9]\d*, Failures: 0, Errors: 0, Skipped: 0\n/);
   });
 });

@@ -2,8 +2,9 @@
  * Controls a program in `driver/`, which calls one client. Each line of its input is a command. Each line of its output
  * is a command's `event`, or its final `result` or `error`. Keys and values have one character per byte.
  */
-import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
 import { until } from "../harness/process.js";
 
 export const WAIT_MS = 120_000;
@@ -57,17 +58,29 @@ export interface Task<Event> {
   cancel(): Promise<Failure | undefined>;
 }
 
+/** A driver's process, or what stands for one. */
+interface Program {
+  readonly stdin: Writable;
+  readonly stdout: Readable;
+  readonly stderr: Readable;
+  kill(signal: NodeJS.Signals): unknown;
+  on(event: "close", listener: () => void): unknown;
+}
+
 export class Driver {
-  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #child: Program;
   readonly #listeners = new Map<number, (message: Message) => void>();
   #nextId = 1;
   #errors = "";
 
-  constructor([program = "", ...args]: readonly string[], env: NodeJS.ProcessEnv) {
-    this.#child = spawn(program, args, { env: { ...process.env, ...env } });
+  /** Starts a command with these further variables, or takes a program that runs. */
+  constructor(program: readonly string[] | Program, env: NodeJS.ProcessEnv = {}) {
+    this.#child =
+      "stdin" in program ? program : spawn(program[0] ?? "", program.slice(1), { env: { ...process.env, ...env } });
     this.#child.stdin.on("error", () => undefined); // "close" reports it
     this.#child.stderr.on("data", (chunk: Buffer) => (this.#errors += String(chunk)));
-    createInterface(this.#child.stdout).on("line", (line) => {
+    const lines = createInterface(this.#child.stdout).on("error", () => undefined);
+    lines.on("line", (line) => {
       const message = JSON.parse(line) as Message;
       this.#listeners.get(message.id)?.(message);
     });

@@ -1,4 +1,4 @@
-/** Programs in Node.js, Go and Python, which find a RheaUser's Secret through the environment, and outlast its user. */
+/** Programs in every language, which find a RheaUser's Secret through the environment, and outlast its user. */
 import assert from "node:assert/strict";
 import { randomUUIDv7 } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
@@ -13,11 +13,13 @@ import { connectionFiles } from "@rhea/common/kubernetes";
 import { closersPerTest, folderPerTest } from "@rhea/testkit";
 import { PYTHON, go, hasClientTools } from "../harness/clients.js";
 import { launchGateway } from "../harness/gateway.js";
+import { hasJavaTools } from "../harness/java.js";
 import { inClone } from "../harness/page.js";
 import { responseTo } from "../harness/probes.js";
 import { until } from "../harness/process.js";
 import { CLUSTER_ID, PD, STORES, TlsCluster, tlsFlags } from "../harness/tls-cluster.js";
 import { Driver, WAIT_MS, type Entry, type WatchEvent } from "./driver.js";
+import { JavaHost } from "./java-host.js";
 
 const PREFIX = "billing/config/";
 const KEY = `${PREFIX}currency`;
@@ -125,11 +127,12 @@ function inDriver(name: string, driver: Driver): Program {
   };
 }
 
-describe("programs whose user is revoked (need Go and .ci/install python-client)", function () {
+describe("programs whose user is revoked (need Go and .ci/install python-client java)", function () {
   this.timeout(300_000);
   const [at, closers] = [folderPerTest(), closersPerTest()];
   let cluster: TlsCluster;
   let root: RheaClient;
+  let java: JavaHost;
   let gatewayUrl = "";
 
   async function setUser(name: string): Promise<void> {
@@ -168,6 +171,7 @@ describe("programs whose user is revoked (need Go and .ci/install python-client)
       inNode(closers.keep(await connect(options, { warn: () => undefined }))),
       start("go", at("driver")),
       start("python", PYTHON, "-B", inClone("e2e/clients/driver/main.py"), "asyncio"),
+      inDriver("java", java.driver([""], env)),
     ];
   }
 
@@ -198,7 +202,8 @@ describe("programs whose user is revoked (need Go and .ci/install python-client)
   }
 
   beforeEach(async function () {
-    if (!hasClientTools()) this.skip();
+    if (!hasClientTools() || !hasJavaTools()) this.skip();
+    java = closers.keep(await JavaHost.start());
     cluster = closers.keep(new TlsCluster());
     [root] = await Promise.all([cluster.open(), go(["build", "-o", at("driver"), "."], inClone("e2e/clients/driver"))]);
     await Promise.all([setUser(OLD), deliver(OLD, "gateway"), root.put(KEY, "EUR")]);
@@ -269,7 +274,7 @@ describe("programs whose user is revoked (need Go and .ci/install python-client)
     const [ofNode, ...ofOthers] = await writes;
     // The Node.js client polls its files, so it may still be refused.
     assert.match(ofNode ?? "", /^$|may have been applied/);
-    assert.deepEqual(ofOthers, ["", ""]);
+    assert.deepEqual(ofOthers, ["", "", ""]);
     for (const { name } of writers) assert.equal(String(await root.get(`billing/once/${name}`)), "later", name);
 
     await assertDeletedUserCannotStart();

@@ -7,10 +7,12 @@ import { setBoundary } from "../harness/boundaries.js";
 import { PYTHON, go, hasClientTools, output } from "../harness/clients.js";
 import { launchGateway } from "../harness/gateway.js";
 import { HandCluster } from "../harness/hand-cluster.js";
+import { hasJavaTools } from "../harness/java.js";
 import { inClone } from "../harness/page.js";
 import { previousRelease } from "../harness/previous-release.js";
 import { killAll, until } from "../harness/process.js";
 import { Driver, WAIT_MS } from "./driver.js";
+import { JavaHost } from "./java-host.js";
 import { LONG_MS } from "./scenario.js";
 
 const REGIONS = [
@@ -32,7 +34,7 @@ async function place({ admin }: RheaClient, at: number, wanted: readonly string[
   await until("the replicas have moved", () => isPlaced().catch(() => false), WAIT_MS);
 }
 
-describe("clients of this release and the last (need Go, .ci/install python-client and Git history)", function () {
+describe("clients of this release and the last (need Go, .ci/install python-client java, and Git history)", function () {
   this.timeout(600_000);
   const folder = folderPerSuite();
   const drivers: Driver[] = [];
@@ -44,7 +46,7 @@ describe("clients of this release and the last (need Go, .ci/install python-clie
     await killAll();
   });
 
-  /** Starts both languages' drivers of a source tree. */
+  /** Starts the Go and Python drivers of a source tree. */
   async function startDrivers(tree: string, name: string, urls: readonly string[]): Promise<void> {
     await go(["build", "-o", folder(name), "."], `${tree}/e2e/clients/driver`);
     const env = { PYTHONPATH: `${tree}/clients/python/src`, PYTHONUNBUFFERED: "1", PYTHONDONTWRITEBYTECODE: "1" };
@@ -54,7 +56,7 @@ describe("clients of this release and the last (need Go, .ci/install python-clie
 
   it("write, lock and run transactions in either region while the other is down", async function () {
     const release = previousRelease();
-    if (!hasClientTools() || release === undefined) this.skip();
+    if (!hasClientTools() || !hasJavaTools() || release === undefined) this.skip();
     cluster = new HandCluster(folder(), "outage", 1, 6);
     const kv = await cluster.open();
     await kv.admin.setClusterConfig({
@@ -72,6 +74,8 @@ describe("clients of this release and the last (need Go, .ci/install python-clie
     await output(["git", "archive", "-o", folder("old.tar"), release, "clients", "e2e/clients/driver"], inClone("."));
     await output(["tar", "-xf", folder("old.tar")], folder("old"));
     await Promise.all([startDrivers(inClone("."), "new-go", urls), startDrivers(folder("old"), "old-go", urls)]);
+    using java = await JavaHost.start();
+    drivers.push(java.driver(["", ...urls]));
 
     for (const [down, up] of [REGIONS, REGIONS.toReversed()]) {
       await cluster.stop(down.stores, "SIGKILL");

@@ -8,8 +8,8 @@ export interface Scene {
   /** The client under test, connected to `proxy`. */
   readonly client: Driver;
   readonly proxy: FaultyProxy;
-  /** Starts another process with the same client. */
-  readonly connect: (urls: readonly string[], credentialsDir?: string) => Driver;
+  /** Starts another client of the same kind. */
+  readonly connect: (urls: readonly string[], credentialsDir?: string, variables?: NodeJS.ProcessEnv) => Driver;
   readonly gatewayUrl: string;
   /** The Node client, as a witness. */
   readonly kv: RheaClient;

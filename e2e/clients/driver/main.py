@@ -141,8 +141,17 @@ def holding(c, lease):
     emit(c, event=lease.token if is_lock else lease.version)
 
 
+def cached():
+    return {"entries": state["cache"].entries(), "isStale": state["cache"].is_stale}
+
+
 def run_blocking(kv, c):
     try:
+        if c["op"] == "cached":
+            if "cache" not in state:
+                state["cache"] = kv.cache(c["prefix"])
+            succeed(c, cached())
+            return
         result = state["lease"].held if c["op"] == "held" else call(kv, c)
         if c["op"] == "watch":
             for changes in (watch := watching(c, result)):
@@ -204,7 +213,7 @@ async def run_async(kv, c):
         elif c["op"] == "cached":
             if "cache" not in state:
                 state["cache"] = await kv.cache(c["prefix"])
-            succeed(c, {"entries": state["cache"].entries(), "isStale": state["cache"].is_stale})
+            succeed(c, cached())
         elif c["op"] in ("list", "listAt"):
             succeed(c, [entry async for entry in call(kv, c)])
         else:

@@ -105,6 +105,15 @@ export const CREDENTIAL_SCENARIOS: Scenarios = {
     }
   },
 
+  async "takes its gateway from RHEA_ENDPOINTS, and names a variable that is wrong"({ connect, proxy, key }) {
+    const get = (variables: NodeJS.ProcessEnv) => connect([], "", variables).call("get", { key });
+    assert.equal(await get({ RHEA_ENDPOINTS: `127.0.0.1:1, ${proxy.url}` }), null);
+    await assert.rejects(get({ RHEA_ENDPOINTS: "127.0.0.1:1" }), {
+      message: /RHEA_ENDPOINTS has only addresses of PD/,
+    });
+    await assert.rejects(get({ RHEA_ENDPOINTS: proxy.url, RHEA_USER: " " }), { message: /RHEA_USER is empty/ });
+  },
+
   async "refuses to start with an address or credentials that cannot work"({ connect, proxy, folder, key }) {
     mkdirSync(folder);
     writeFileSync(join(folder, "token"), "secret");

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { WAIT_MS } from "../driver.js";
+import type { Fault } from "../faulty-proxy.js";
 import { LONG_MS, eventually, type Scenarios, type Scene } from "../scenario.js";
+import { problem } from "./retries.js";
 
 const RENEWAL = /^(?:PUT \/v1\/locks|POST \/v1\/renew)\//;
 const WAIT = /^GET \/v1\/wait-lock\//;
@@ -46,6 +48,15 @@ export const LEASE_SCENARIOS: Scenarios = {
     await eventually("the calls hang", () => proxy.count(/^GET \/v1\/kv/) >= 32);
     const before = proxy.count(RENEWAL);
     await eventually("it is renewed", () => proxy.count(RENEWAL) > before);
+  },
+
+  async "repeats a renewal on a new connection, which may reach another gateway"({ client, proxy, key }) {
+    const faults: Fault[] = [problem("UNAVAILABLE"), "hang", problem("UNAVAILABLE")];
+    const sockets: unknown[] = [];
+    proxy.fault = ({ socket }, [call = ""]) => (RENEWAL.test(call) ? faults[sockets.push(socket) - 1] : undefined);
+    await client.start("lock", { key, ttlMs: 12_000 }).event(0);
+    await eventually("it is renewed or lost", async () => sockets.length > 3 || !(await client.call("held")));
+    assert.equal(new Set(sockets.slice(0, 4)).size, 4);
   },
 
   async "claims a key that is absent, and deletes it on release"({ client, kv, key }) {

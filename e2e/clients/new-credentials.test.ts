@@ -36,7 +36,10 @@ function mount(folder: string, files: Record<string, string>): void {
     symlinkSync(join("..data", name), join(folder, name));
 }
 
-/** Forwards TCP connections. While `losesResponses` is set, nothing comes back. */
+/** The header of an encrypted TLS record, which a client first sends to end its handshake. */
+const ENCRYPTED_RECORD = Buffer.of(23, 3, 3);
+
+/** Forwards TLS connections. While `losesResponses` is set, only handshakes come back: a client may reconnect. */
 class Relays {
   losesResponses = false;
   readonly #sockets = new Set<Socket>();
@@ -45,7 +48,11 @@ class Relays {
   async to(address: string): Promise<string> {
     const { host, port } = splitAddress(address);
     const server = createServer((near) => {
-      const far = connectTcp(port, host).on("data", (bytes) => this.losesResponses || near.write(bytes));
+      let isEstablished = false;
+      near.on("data", (bytes: Buffer) => (isEstablished ||= bytes.includes(ENCRYPTED_RECORD)));
+      const far = connectTcp(port, host).on("data", (bytes) => {
+        if (!this.losesResponses || !isEstablished) near.write(bytes);
+      });
       near.pipe(far);
       for (const socket of [near, far]) this.#sockets.add(socket.on("error", () => undefined));
       far.on("close", () => near.destroy());

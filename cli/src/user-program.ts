@@ -32,7 +32,7 @@ export function addUserCommands(program: Command, run: Runner): void {
     .description("write a new certificate, and all else that the user's clients need, to a folder")
     .requiredOption("--ca-key <file>", "the private key of the cluster's CA")
     .option("--valid <time>", "how long the certificate lasts", "90d")
-    .option("--gateway <urls>", "the gateways' URLs, with commas, for Go and Python clients; default: as before")
+    .option("--gateway <urls>", "the gateways' URLs, with commas, for Go, Java and Python clients; default: as before")
     .option("--gateway-dir <dir>", "the gateways' --users-dir, which gets the user and a certificate of its own")
     .action(run(lazy(async () => (await import("./commands/user-credentials.js")).issueCredentials)));
   user

@@ -100,7 +100,7 @@ export function admitTeam(given: readonly Manifest[], namespace: string | undefi
     hasGateway: spec.gateway !== undefined,
     notes: [
       ...(spec.gateway === undefined
-        ? [`${KIND}/${name} has no spec.gateway, which the Go and Python clients need`]
+        ? [`${KIND}/${name} has no spec.gateway, which the Go, Java and Python clients need`]
         : []),
       ...unlimited.map(
         ({ value }) =>

@@ -168,7 +168,7 @@ function healthOf(context: Context, { user, problem }: Verdict, isInForce: boole
     const message = cause === undefined ? `RheaCluster ${key} is adding the user` : `it has no certificate: ${cause}`;
     return { state: "waiting", reason: "Preparing", message };
   }
-  const noGateway = `RheaCluster ${key} has no gateway, which subjects, ServiceAccounts and the Go and Python clients need: its owner must set spec.gateway`;
+  const noGateway = `RheaCluster ${key} has no gateway, which subjects, ServiceAccounts and the Go, Java and Python clients need: its owner must set spec.gateway`;
   if (desired.gateway === undefined && (user?.serviceAccounts.length !== 0 || user.subjects?.length))
     return { state: "stalled", reason: "NoGateway", message: noGateway };
   // It stays Ready, or Flux would hold back the release that deletes keys.

@@ -5,9 +5,10 @@ import type { Pod } from "../../../kube/index.js";
 import type { Blocked, GatewayLoad } from "../../../plan/index.js";
 import { PORTS, gatewayName } from "../../../specs/index.js";
 import type { PlatformDeps } from "../deps.js";
+import type { ClusterObjects } from "../observe/cluster-objects.js";
 import { isRheaReady } from "../observe/readiness.js";
-import type { ReconcileContext } from "../reconcile-context.js";
 import type { GatewayReading, ReconcilerState } from "../reconciler-state.js";
+import type { Times } from "../times.js";
 
 const POLL_MS = 5_000;
 /** A load is the average over this time. A settled cluster is reconciled every 10 s, which gives it four readings. */
@@ -49,11 +50,11 @@ export async function pollGateways(
 }
 
 /** Warns once the autoscaler has no readings left of some gateway. */
-export function reportUnreadMetrics({
-  objects: { identity, desired },
-  reconcilerState: { unreadGateway },
-  times,
-}: Pick<ReconcileContext, "objects" | "reconcilerState" | "times">): readonly Blocked[] {
+export function reportUnreadMetrics(
+  { identity, desired }: ClusterObjects,
+  { unreadGateway }: ReconcilerState,
+  times: Times,
+): readonly Blocked[] {
   if (typeof desired.gateway?.autoscale !== "object") return [];
   if (unreadGateway === undefined || times.nowMs - unreadGateway.sinceMs < WINDOW_MS) return [];
   const advice = `check that the operator can reach port ${PORTS.storeStatus} of the gateways' pods`;

@@ -56,7 +56,7 @@ export async function syncGateway(context: ReconcileContext, isRolloutPersisted:
     blocked.push(...synced.blocked);
     main = synced.main;
   }
-  blocked.push(...reportUnreadMetrics(context));
+  blocked.push(...reportUnreadMetrics(context.objects, context.reconcilerState, context.times));
   const pods = gatewayPods(context.deps.caches, identity);
   const status = {
     url: `https://${gatewayHost(identity)}`,

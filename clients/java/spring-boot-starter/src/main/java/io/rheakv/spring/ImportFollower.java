@@ -65,7 +65,6 @@ final class ImportFollower implements SmartLifecycle, CacheListener {
     @Override
     public void start() {
         if (!imports.isEmpty()) {
-            // A platform thread, so that busy virtual threads cannot delay a change.
             thread = Thread.ofPlatform().daemon().name("rhea-configuration").start(this::run);
         }
     }
@@ -92,7 +91,7 @@ final class ImportFollower implements SmartLifecycle, CacheListener {
             while (true) {
                 try {
                     follow();
-                } catch (RuntimeException e) {
+                } catch (RuntimeException | Error e) { // a listener's Error must not leave health UP
                     if (failure == null && !Thread.currentThread().isInterrupted()) {
                         LOG.warn("Cannot follow " + imports + ", and keeps trying", e);
                     }

@@ -1,5 +1,6 @@
 package io.rheakv.spring;
 
+import io.rheakv.client.Check;
 import io.rheakv.client.Condition;
 import io.rheakv.client.ConditionFailedException;
 import io.rheakv.client.Expiry;
@@ -8,7 +9,10 @@ import io.rheakv.client.RheaException;
 import io.rheakv.client.Txn;
 import io.rheakv.client.Version;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
+import java.util.UUID;
 import net.javacrumbs.shedlock.core.AbstractSimpleLock;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
@@ -39,6 +43,10 @@ public final class RheaLockProvider implements ExtensibleLockProvider {
         long began = System.nanoTime();
         try {
             JobLock lock = acquire(configuration.getName(), configuration.getLockAtMostFor());
+            if (isTooLate(configuration, began)) {
+                abandon(lock.name, lock.key, List.of(lock.value));
+                return Optional.empty();
+            }
             lock.enter();
             return Optional.of(new Held(lock, configuration, began));
         } catch (ConditionFailedException _) {
@@ -48,19 +56,47 @@ public final class RheaLockProvider implements ExtensibleLockProvider {
         }
     }
 
+    /** A retry can return a lock that has expired meanwhile. Most jobs do not check, so they must not start then. */
+    private static boolean isTooLate(LockConfiguration configuration, long began) {
+        var took = Duration.ofNanos(System.nanoTime() - began);
+        boolean isLate = took.compareTo(configuration.getLockAtMostFor().dividedBy(2)) > 0;
+        if (isLate) {
+            LOG.warn("Giving up lock \"" + configuration.getName() + "\": the cluster took " + took.toMillis()
+                    + " ms to answer, which is over half of lockAtMostFor");
+        }
+        return isLate;
+    }
+
     /** The token is taken between two writes of an unchanged key, so no later holder can have taken a lower one. */
     private JobLock acquire(String name, Duration atMostFor) {
         String key = name + ".shedlock";
         String holder = Utils.getHostname();
-        Version claim = client.put(key, "claimed by " + holder, Condition.ifAbsent(), Expiry.after(atMostFor));
+        var values = new ArrayList<>(List.of("claimed by " + holder + " as " + UUID.randomUUID()));
         try {
+            Version claim = client.put(key, values.getFirst(), Condition.ifAbsent(), Expiry.after(atMostFor));
             var lock = new JobLock(client, name, key, client.sequence(key, 1) + 1, holder);
+            values.add(lock.value);
             client.put(key, lock.value, Condition.ifVersion(claim), Expiry.keep());
             return lock;
+        } catch (ConditionFailedException e) {
+            throw e; // The key is not this run's.
         } catch (RheaException e) {
-            release(name, () -> client.delete(key, Condition.ifVersion(claim)));
+            abandon(name, key, values);
             throw e;
         }
+    }
+
+    /** Deletes the key if it has one of the values that this run may have written. */
+    private void abandon(String name, String key, List<String> values) {
+        release(name, () -> {
+            for (String value : values) {
+                try {
+                    client.commit(new Txn().check(Check.hasValue(key, value)).delete(key));
+                } catch (ConditionFailedException _) {
+                    LOG.debug("Key \"" + key + "\" is not " + value);
+                }
+            }
+        });
     }
 
     /** Works after an interrupt, such as that of a shutdown. It throws nothing, which would hide the job's failure. */
@@ -106,13 +142,16 @@ public final class RheaLockProvider implements ExtensibleLockProvider {
             var expiry = Expiry.after(extended.getLockAtMostFor());
             try {
                 client.commit(new Txn().check(lock.check()).put(lock.key, lock.value, expiry));
-                return Optional.of(new Held(lock, extended, now));
+                if (!isTooLate(extended, now)) {
+                    return Optional.of(new Held(lock, extended, now));
+                }
             } catch (ConditionFailedException _) {
-                lock.leave(); // ShedLock refuses to unlock after this.
-                return Optional.empty();
+                LOG.debug("Lock \"" + lock.name + "\" has ended");
             } catch (RheaException e) {
                 throw new LockException("cannot extend lock \"" + lock.name + "\": " + e.getMessage(), e);
             }
+            lock.leave(); // ShedLock refuses to unlock after this.
+            return Optional.empty();
         }
     }
 }

@@ -7,8 +7,10 @@ import static org.awaitility.Awaitility.await;
 
 import io.rheakv.client.Check;
 import io.rheakv.client.ConditionFailedException;
+import io.rheakv.client.Interceptor;
 import io.rheakv.client.RheaClient;
 import io.rheakv.client.Txn;
+import io.rheakv.junit.EphemeralCluster;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -17,6 +19,7 @@ import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
@@ -129,6 +132,42 @@ abstract class LockCases {
         run(rhea, HOUR, ZERO, () -> Thread.currentThread().interrupt());
         assertThat(Thread.interrupted()).isTrue();
         assertThat(rhea.get(name + ".shedlock")).isEmpty();
+    }
+
+    @Test
+    void startsNoJobWhoseLockExpiredOnItsWay(EphemeralCluster cluster) {
+        var puts = new AtomicInteger();
+        Interceptor delaysTheGrant = call -> _ -> {
+            if (call.operation().equals("put") && puts.incrementAndGet() == 2) {
+                await().until(() -> cluster.client().get(name + ".shedlock").isEmpty());
+            }
+        };
+        try (RheaClient slow = builder(cluster).interceptor(delaysTheGrant).build()) {
+            assertThat(slow.get(name)).isEmpty();
+            assertThat(new RheaLockProvider(slow).lock(lasting(Duration.ofSeconds(2), ZERO)))
+                    .isEmpty();
+        }
+    }
+
+    @Test
+    void leavesNoClaimWhoseOutcomeWasUnknown(EphemeralCluster cluster) throws Exception {
+        try (var relay = new Relay(cluster.endpoint());
+                RheaClient pod = builder(cluster).endpoints(relay.url()).build()) {
+            relay.setUp(true);
+            assertThat(pod.get(name)).isEmpty();
+            relay.loseResponses();
+            var attempt = new FutureTask<>(() -> new RheaLockProvider(pod).lock(lasting(HOUR, ZERO)));
+            Thread thread = Thread.ofPlatform().start(attempt);
+            await().until(() -> cluster.client().get(name + ".shedlock").isPresent());
+            thread.interrupt();
+            relay.setUp(true);
+            assertThatThrownBy(attempt::get).hasCauseInstanceOf(LockException.class);
+        }
+        assertThat(cluster.client().get(name + ".shedlock")).isEmpty();
+    }
+
+    private static RheaClient.Builder builder(EphemeralCluster cluster) {
+        return RheaClient.builder().environment(cluster.variables());
     }
 
     @Test

@@ -14,6 +14,7 @@ final class Relay implements AutoCloseable {
     private final ServerSocket server;
     private final Queue<Socket> sockets = new ConcurrentLinkedQueue<>();
     private boolean isUp;
+    private volatile boolean losesResponses;
 
     Relay(String url) throws IOException {
         gateway = URI.create(url);
@@ -38,7 +39,17 @@ final class Relay implements AutoCloseable {
         sockets.add(caller);
         sockets.add(target);
         untilClosed(() -> caller.getInputStream().transferTo(target.getOutputStream()));
-        untilClosed(() -> target.getInputStream().transferTo(caller.getOutputStream()));
+        untilClosed(() -> {
+            var bytes = new byte[8192];
+            for (int length; (length = target.getInputStream().read(bytes)) >= 0; ) {
+                caller.getOutputStream().write(bytes, 0, losesResponses ? 0 : length);
+            }
+        });
+    }
+
+    /** Until the next {@link #setUp}. */
+    void loseResponses() {
+        losesResponses = true;
     }
 
     synchronized void setUp(boolean up) throws IOException {
@@ -46,6 +57,7 @@ final class Relay implements AutoCloseable {
         while (!sockets.isEmpty()) {
             sockets.remove().close();
         }
+        losesResponses = false;
     }
 
     @Override

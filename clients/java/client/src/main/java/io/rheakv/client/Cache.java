@@ -111,11 +111,6 @@ public final class Cache implements AutoCloseable {
         outage.listeners.add(listener);
     }
 
-    public void removeListener(CacheListener listener) {
-        listeners.remove(listener);
-        outage.listeners.remove(listener);
-    }
-
     /** Ends the cache and frees its entries. */
     @Override
     public void close() {

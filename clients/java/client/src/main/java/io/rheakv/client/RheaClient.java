@@ -394,7 +394,8 @@ public final class RheaClient implements AutoCloseable {
      * Waits until the candidate leads the election, which is a lock, then runs the term on this thread and resigns.
      * Call it again to stand for another term.
      *
-     * @throws LeaseLostException if the leadership was lost, with any exception of the term as a suppressed one
+     * @throws LeaseLostException if the leadership was lost, with any exception of the term as a suppressed one. An
+     *     {@link OutcomeUnknownException} of the term is thrown itself, and suppresses the loss.
      */
     public <E extends Exception> void lead(String election, String candidate, Duration ttl, Term<E> term) throws E {
         requireNonNull(term, "term");
@@ -405,10 +406,13 @@ public final class RheaClient implements AutoCloseable {
         } catch (Exception | Error failure) {
             try {
                 leadership.close();
-            } catch (LeaseLostException | ClosedException loss) {
-                loss.addSuppressed(failure);
-                throw loss;
             } catch (RheaException e) {
+                boolean isLoss = e instanceof LeaseLostException || e instanceof ClosedException;
+                // Any other exception would promise that the term's write was not applied.
+                if (isLoss && !(failure instanceof OutcomeUnknownException)) {
+                    e.addSuppressed(failure);
+                    throw e;
+                }
                 failure.addSuppressed(e);
             }
             throw failure;

@@ -110,6 +110,17 @@ class RheaClientTest {
     }
 
     @Test
+    void aLostLeadershipDoesNotHideAnUnknownOutcome() {
+        var unknown = assertThrows(
+                OutcomeUnknownException.class,
+                () -> kv.lead(key, "ada", LONG, _ -> {
+                    kv.close();
+                    throw Failure.unavailable("the connection was closed", true).toException();
+                }));
+        assertInstanceOf(ClosedException.class, unknown.getSuppressed()[0]);
+    }
+
+    @Test
     void aCacheListenerSeesWholeTransactionsAndSnapshotsNeverChange() throws InterruptedException {
         var seen = new LinkedBlockingQueue<SortedMap<String, Entry>>();
         try (Cache cache = kv.cache(Range.prefix(prefix), (changed, _) -> seen.add(changed.snapshot()))) {

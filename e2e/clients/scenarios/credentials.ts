@@ -35,11 +35,13 @@ async function company(folder: string) {
     const chain = ["server", ca, ...(ca === "below" ? ["cluster"] : [])];
     servers.set(ca, { cert: chain.map((name) => read(`${name}.crt`)).join(""), key: read("server.key") });
   }
+  await make("server", "cluster", "basicConstraints=CA:FALSE", "subjectAltName=DNS:other.example");
+  servers.set("another host's", { cert: read("server.crt") + read("cluster.crt"), key: read("server.key") });
   return { servers, root: read("root.crt"), cluster: read("cluster.crt") };
 }
 
 export const CREDENTIAL_SCENARIOS: Scenarios = {
-  async "trusts each CA of its file only as far as the file says"({ connect, gatewayUrl, folder, key }) {
+  async "trusts each CA only as far as its file says, and for its host"({ connect, gatewayUrl, folder, key }) {
     mkdirSync(folder);
     const { servers, root, cluster } = await company(folder);
     const server = createServer();

@@ -64,10 +64,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - name: Install Maven 3.10
+      - name: Install Maven 3.10 with the runner's Maven
         run: |
-          curl -fsS --retry 3 https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/apache-maven-3.10.3-bin.tar.gz |
-            tar -xz -C "$RUNNER_TEMP"
+          mvn -q --strict-checksums dependency:copy -Dartifact=org.apache.maven:apache-maven:3.10.3:tar.gz:bin "-DoutputDirectory=$RUNNER_TEMP"
+          tar -xzf "$RUNNER_TEMP/apache-maven-3.10.3-bin.tar.gz" -C "$RUNNER_TEMP"
           echo "$RUNNER_TEMP/apache-maven-3.10.3/bin" >>"$GITHUB_PATH"
       - name: Test as root, which Kubernetes and the disk fault tests need
         env:

@@ -265,7 +265,8 @@ describe("programs whose user is revoked (need Go and .ci/install python-client 
     await root.put(KEY, "CHF");
 
     await deliver(NEW, "programs");
-    await each(programs.slice(1), (program) => program.put("billing/a"));
+    // A call can still join a batch whose connection was being opened with the old certificate.
+    await each(programs.slice(1), (program) => program.put("billing/a").catch(() => program.put("billing/a")));
     await each(programs, async (program, index) => {
       const { watched, holdsLong } = states[index]!;
       await until("its cache has caught up", async () => (await program.cached()).value === "CHF", WAIT_MS);

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { policyCallsOf } from "@rhea/proto";
 import { setBoundary } from "../../harness/boundaries.js";
 import { WAIT_MS, type Entry } from "../driver.js";
-import { LONG_MS, type Scenarios, type Scene } from "../scenario.js";
+import { LONG_MS, eventually, type Scenarios, type Scene } from "../scenario.js";
 
 function keepHistory({ kv, prefix }: Scene): Promise<void> {
   const rules = [{ keys: "*.percent", schema: JSON.stringify({ type: "integer", maximum: 100 }) }];
@@ -65,15 +65,18 @@ export const HISTORY_SCENARIOS: Scenarios = {
   async "knows that a value that a rule refuses was not written, unless an earlier attempt was lost"(scene) {
     const { client, proxy, kv, prefix } = scene;
     await keepHistory(scene);
-    // The store compiles the rules for this write. On a busy machine that could outlast a first attempt.
-    await kv.put(`${prefix}b.percent`, "0", { timeoutMs: WAIT_MS });
     const bad = { key: `${prefix}a.percent`, value: "1000" };
-    const refusal = { kind: "policy", code: "POLICY_VIOLATION", isUnknown: false };
-    await Promise.all([
-      assert.rejects(client.call("put", bad), refusal),
-      assert.rejects(client.call("txn", { puts: [bad] }), refusal),
-      client.call("put", { key: `${prefix}b.percent`, value: "100" }),
-    ]);
+    const refusal = { kind: "policy", code: "POLICY_VIOLATION" };
+    // On a busy machine, the gateway's first attempt can time out, which rightly leaves the outcome unknown.
+    await eventually("both refusals are certain", async () => {
+      const refused = [client.call("put", bad), client.call("txn", { puts: [bad] })];
+      await Promise.all([
+        ...refused.map((call) => assert.rejects(call, refusal)),
+        client.call("put", { key: `${prefix}b.percent`, value: "100" }),
+      ]);
+      const errors = await Promise.all(refused.map((call) => call.catch((error: unknown) => error)));
+      return errors.every((error) => (error as { isUnknown?: boolean }).isUnknown === false);
+    });
     assert.equal(await kv.get(bad.key), undefined);
     proxy.plan(["drop response"]);
     await assert.rejects(client.call("put", bad), { code: "POLICY_VIOLATION", isUnknown: true });

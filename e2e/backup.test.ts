@@ -73,41 +73,44 @@ describe("backup and restore", function () {
     await killAll();
   });
 
-  itWithEtcd("restores a cluster with its keyspaces, then one keyspace, and keeps a revoked user out", async () => {
-    const [directory, root] = [folder("whole"), "--user root:secret"];
-    await source.kv.put("expiring", "1", { ttlMs: HOUR_MS });
-    const lease = (await etcdctl(source.etcd, "lease grant 600")).split(" ")[1] ?? "";
-    const setup = ["user add root:secret", "user grant-role root root", "user add former:secret", "auth enable"];
-    for (const line of [`put k old --lease ${lease}`, ...setup]) await etcdctl(source.etcd, line);
-    const { id } = await source.run<{ id: string }>(`backup run --once --to ${directory}`);
-    for (const line of ["put k new", "user delete former"]) await etcdctl(source.etcd, `${root} ${line}`);
-    await source.run(`backup run --once --to ${directory}`);
+  itWithEtcd(
+    "restores a cluster with its keyspaces, then one keyspace, and keeps a revoked user out @long",
+    async () => {
+      const [directory, root] = [folder("whole"), "--user root:secret"];
+      await source.kv.put("expiring", "1", { ttlMs: HOUR_MS });
+      const lease = (await etcdctl(source.etcd, "lease grant 600")).split(" ")[1] ?? "";
+      const setup = ["user add root:secret", "user grant-role root root", "user add former:secret", "auth enable"];
+      for (const line of [`put k old --lease ${lease}`, ...setup]) await etcdctl(source.etcd, line);
+      const { id } = await source.run<{ id: string }>(`backup run --once --to ${directory}`);
+      for (const line of ["put k new", "user delete former"]) await etcdctl(source.etcd, `${root} ${line}`);
+      await source.run(`backup run --once --to ${directory}`);
 
-    const target = await startCluster(folder(), "target", ["--await-restore"]);
-    cleanups.push(target.close);
-    const restore = `restore --from ${directory} --id ${id} --yes`;
-    assert.equal((await target.run(`${restore} --skip-if-restored`))["result"], "restored");
-    assert.deepEqual(await contentOf(target.kv), await contentOf(source.kv));
-    const ttlMs = (await target.kv.ttl("expiring")) ?? 0;
-    assert.ok(ttlMs > HOUR_MS / 2 && ttlMs <= HOUR_MS, `TTL ${ttlMs}`);
-    await assert.rejects(etcdctl(target.etcd, "get k"), /user name is empty/);
-    assert.equal(await etcdctl(target.etcd, `${root} user list`), "root\n");
-    assert.match(await etcdctl(target.etcd, `${root} lease timetolive ${lease} --keys`), /keys\(\[k\]\)/);
-    assert.equal(await etcdctl(target.etcd, `${root} put k later --prev-kv`), "OK\nk\nold\n");
+      const target = await startCluster(folder(), "target", ["--await-restore"]);
+      cleanups.push(target.close);
+      const restore = `restore --from ${directory} --id ${id} --yes`;
+      assert.equal((await target.run(`${restore} --skip-if-restored`))["result"], "restored");
+      assert.deepEqual(await contentOf(target.kv), await contentOf(source.kv));
+      const ttlMs = (await target.kv.ttl("expiring")) ?? 0;
+      assert.ok(ttlMs > HOUR_MS / 2 && ttlMs <= HOUR_MS, `TTL ${ttlMs}`);
+      await assert.rejects(etcdctl(target.etcd, "get k"), /user name is empty/);
+      assert.equal(await etcdctl(target.etcd, `${root} user list`), "root\n");
+      assert.match(await etcdctl(target.etcd, `${root} lease timetolive ${lease} --keys`), /keys\(\[k\]\)/);
+      assert.equal(await etcdctl(target.etcd, `${root} put k later --prev-kv`), "OK\nk\nold\n");
 
-    assert.equal((await target.run(`${restore} --skip-if-restored`))["result"], "already-restored");
-    await target.refuses(restore, /the cluster has data, such as key/);
-    await target.refuses(`${restore} --keyspace default`, /keyspace default exists/);
-    assert.equal(await etcdctl(target.etcd, `${root} get k`), "k\nlater\n");
-    const revision = async () => (await target.kv.admin.keyspaces.describe("default"))?.revision ?? 0;
-    const served = await revision();
-    await target.run(`${restore} --keyspace default --replace`);
-    assert.equal(await etcdctl(target.etcd, `${root} get k`), "k\nold\n");
-    assert.ok(served > 3.6e9 && (await revision()) > served);
-    await target.run(`${restore} --keyspace default --as copy`);
-    const copy = await target.kv.admin.keyspaces.describe("copy");
-    assert.deepEqual([copy?.keys, copy?.leases, copy?.isAuthEnabled], [1, 1, true]);
-  });
+      assert.equal((await target.run(`${restore} --skip-if-restored`))["result"], "already-restored");
+      await target.refuses(restore, /the cluster has data, such as key/);
+      await target.refuses(`${restore} --keyspace default`, /keyspace default exists/);
+      assert.equal(await etcdctl(target.etcd, `${root} get k`), "k\nlater\n");
+      const revision = async () => (await target.kv.admin.keyspaces.describe("default"))?.revision ?? 0;
+      const served = await revision();
+      await target.run(`${restore} --keyspace default --replace`);
+      assert.equal(await etcdctl(target.etcd, `${root} get k`), "k\nold\n");
+      assert.ok(served > 3.6e9 && (await revision()) > served);
+      await target.run(`${restore} --keyspace default --as copy`);
+      const copy = await target.kv.admin.keyspaces.describe("copy");
+      assert.deepEqual([copy?.keys, copy?.leases, copy?.isAuthEnabled], [1, 1, true]);
+    },
+  );
 
   it("undoes a mistaken delete from a continuous archive", async () => {
     const { kv } = source;

@@ -292,7 +292,7 @@ describe("a running cluster", function () {
     }
   });
 
-  it("ends its processes at kill -9 of the operator, and adopts those that --once leaves", async () => {
+  it("ends its processes at kill -9 of the operator, and adopts those that --once leaves @long", async () => {
     await ok("put", "adopted", "1");
     await operator?.stop("SIGKILL");
     await until("the servers have ended", () => Promise.resolve(!noted().some(isAlive)));
@@ -311,7 +311,7 @@ describe("a running cluster", function () {
     assert.equal(await ok("get", "survivor"), "1\n");
   });
 
-  it("stops all at SIGTERM, and the next start goes on", async () => {
+  it("stops all at SIGTERM, and the next start goes on @long", async () => {
     await ok("put", "resumed", "1");
     const before = noted();
     assert.equal((await operator?.stop("SIGTERM"))?.code, 0);

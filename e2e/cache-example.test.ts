@@ -9,7 +9,7 @@ import { killAll, launch, until } from "./harness/process.js";
 const WAIT_MS = 60_000;
 const EXAMPLE = readFileSync(new URL("../examples/cache/node.mjs", import.meta.url), "utf8");
 
-describe("examples/cache", function () {
+describe("examples/cache @long", function () {
   this.timeout(240_000);
   afterEach(killAll);
   const at = folderPerTest();

@@ -22,7 +22,7 @@ const KILLS = 3;
 
 const freeAddress = async () => `127.0.0.1:${await freePort()}`;
 
-describe("examples/counter", function () {
+describe("examples/counter @long", function () {
   this.timeout(180_000);
   let addresses: string[];
   let members: string;
@@ -127,7 +127,7 @@ describe("examples/counter", function () {
     }
   });
 
-  it("takes a learner in, moves its leader, and comes back from its snapshots @long", async () => {
+  it("takes a learner in, moves its leader, and comes back from its snapshots", async () => {
     const { cli } = client;
     assert.equal(await client.incrementAndGet(40), 40);
 

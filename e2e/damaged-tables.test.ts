@@ -7,7 +7,7 @@ import { zeroSector } from "./harness/damage.js";
 import { HandCluster } from "./harness/hand-cluster.js";
 import { until } from "./harness/process.js";
 
-describe("a cluster with a zeroed sector", function () {
+describe("a cluster with a zeroed sector @long", function () {
   this.timeout(120_000);
   const at = folderPerTest();
   let cluster: HandCluster;

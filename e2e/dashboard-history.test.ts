@@ -13,7 +13,7 @@ const HTML = `<img src=x onerror="document.title='run'">`;
 const [PREFIX, KEY] = ["bills/flags/", "bills/flags/checkout"];
 const HISTORY = { versions: 10, maxAgeMs: 3_600_000 };
 
-describe("the dashboard's history", function () {
+describe("the dashboard's history @long", function () {
   this.timeout(180_000);
   let cluster: TlsCluster;
   let browser: Browser | undefined;

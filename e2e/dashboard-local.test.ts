@@ -28,7 +28,7 @@ import { setTimeout } from "node:timers/promises";
 while (existsSync(${JSON.stringify(file)})) await setTimeout(100);
 `;
 
-describe("the dashboard of a local cluster", function () {
+describe("the dashboard of a local cluster @long", function () {
   this.timeout(180_000);
   let folder: string;
   let rhea: Running;

@@ -177,7 +177,7 @@ describe("the dashboard", function () {
     assert.match(await page.locator("main").innerText(), /Rebalancing.*Operator.*balance-region.*Complete/s);
   });
 
-  it("calls nothing lost while a PD that has restarted awaits its stores", async () => {
+  it("calls nothing lost while a PD that has restarted awaits its stores @long", async () => {
     await open("overview");
     await seeHealth("Healthy");
     await forbid(/without a quorum|recover|not sending heartbeats|Stores up[0-2]/);
@@ -196,7 +196,7 @@ describe("the dashboard", function () {
     await seeHealth("Healthy");
   });
 
-  it("shows the age of its data, and nothing as healthy, while PD is unreachable", async () => {
+  it("shows the age of its data, and nothing as healthy, while PD is unreachable @long", async () => {
     await open("stores");
     await seeHealth("Healthy");
     await open("users");
@@ -355,7 +355,7 @@ describe("the dashboard", function () {
     await seeOnScreen("td code", "hot/");
   });
 
-  it("moves the focus between a key and its value, and keeps it when a control disappears", async () => {
+  it("moves the focus between a key and its value, and keeps it when a control disappears @long", async () => {
     await kv.putAll(Array.from({ length: 60 }, (_, at) => ({ key: `focus/${100 + at}`, value: "v" })));
     await open("keys?prefix=focus/");
     await press("focus/100");
@@ -374,7 +374,7 @@ describe("the dashboard", function () {
     await seeFocus("section.card");
   });
 
-  it("shows a value's TTL, and drops an expired value and a former lock holder", async () => {
+  it("shows a value's TTL, and drops an expired value and a former lock holder @long", async () => {
     await open("keys?prefix=brief/");
     await see("No keys have this prefix");
     await kv.put("brief/1", "short-lived", { ttlMs: 3_600_000 });
@@ -390,7 +390,7 @@ describe("the dashboard", function () {
     await page.getByText("worker-9").waitFor({ state: "detached" });
   });
 
-  it("tells a user who was deleted that its certificate is refused, and shows it nothing else", async () => {
+  it("tells a user who was deleted that its certificate is refused, and shows it nothing else @long", async () => {
     const { admin } = kv;
     const others = (await admin.clusterInfo()).config!.users!.list;
     const leaver = { name: "leaver", grants: [{ prefix: "left/", access: "write" }] };
@@ -417,7 +417,7 @@ describe("the dashboard", function () {
     await user.stop("SIGTERM");
   });
 
-  it("opens the next page of keys at its top, and the previous one again", async () => {
+  it("opens the next page of keys at its top, and the previous one again @long", async () => {
     await kv.putAll(Array.from({ length: 150 }, (_, at) => ({ key: `page/${100 + at}`, value: "v" })));
     for (const size of [page.viewportSize()!, PHONE]) {
       await page.setViewportSize(size);
@@ -447,7 +447,7 @@ describe("the dashboard", function () {
     assert.equal(await page.getByText("not valid JSON").count(), 0);
   });
 
-  it("shows the present state of keys: after Go, a renewal and a failed request", async () => {
+  it("shows the present state of keys: after Go, a renewal and a failed request @long", async () => {
     await open("keys?prefix=now/&key=now/missing");
     await see("No keys have this prefix");
     await see("This key does not exist");

@@ -24,7 +24,7 @@ function manifests(key: string, spec: object, ...others: readonly object[]): obj
   ];
 }
 
-describe("a local cluster with backups in its file", () => {
+describe("a local cluster with backups in its file @long", () => {
   const local = new OperatedCluster();
   after(() => local.close());
 
@@ -80,7 +80,7 @@ describe("a local cluster with backups in its file", () => {
   }).timeout(3 * WAIT_MS);
 });
 
-describe("two local clusters with spec.standby", () => {
+describe("two local clusters with spec.standby @long", () => {
   const [east, west] = [new OperatedCluster(), new OperatedCluster({ gateway: true })];
   after(() => west.close().finally(() => east.close()));
 
@@ -100,7 +100,7 @@ describe("two local clusters with spec.standby", () => {
     return { site: String(await client.get("config/site")), keyspaceId: keyspace?.id };
   }
 
-  it("swap roles, after which the other file's documents apply @long", async () => {
+  it("swap roles, after which the other file's documents apply", async () => {
     write(east, false);
     write(west, true);
     await east.start();

@@ -139,7 +139,7 @@ describe("declared data", function () {
     );
   });
 
-  it("an object in a keyspace may be as large as its maxRequestBytes", async () => {
+  it("an object in a keyspace may be as large as its maxRequestBytes @long", async () => {
     const apply = (bytes: number) => {
       const value = "v".repeat(bytes / 3);
       return rheactl("apply -f -", [data("wide", { keyspaceName: "open", data: { a: value, b: value, c: value } })]);
@@ -161,7 +161,7 @@ describe("declared data", function () {
     );
   });
 
-  it("rheactl continues a scan with a transaction, and with a watch of previous values", async () => {
+  it("rheactl continues a scan with a transaction, and with a watch of previous values @long", async () => {
     await kv.put("list/a", "old");
     const versionOf = async () => (await kv.getEntry("list/a"))!.version;
     const listed = await rheactl("scan --prefix list/ --for-watch --previous --for-transaction");
@@ -172,7 +172,7 @@ describe("declared data", function () {
     assert.match(await rheactl(`watch --from ${position} --previous --limit 1`), /^0 .*old/s);
   });
 
-  it("rheactl writes on the condition of a version or a lock", async () => {
+  it("rheactl writes on the condition of a version or a lock @long", async () => {
     await kv.put("if/a", "1");
     const { version } = (await kv.getEntry("if/a"))!;
     assert.equal(await rheactl("get if/a --with-version"), `0 ${version}\n1\n`);

@@ -94,7 +94,7 @@ describe("an embedded node under PD", function () {
     for (const { code, err } of await Promise.all(nodes.map((node) => node.stop("SIGINT")))) assert.equal(code, 0, err);
   });
 
-  it("says why it cannot join, and shares PD with another application once admitted", async () => {
+  it("says why it cannot join, and shares PD with another application once admitted @long", async () => {
     const listeners = () => process.eventNames().map((name) => [name, process.listenerCount(name)]);
     const before = [listeners(), Buffer.poolSize];
     const unreachable = new RegExp(`cannot join the PD at ${pdAddress}: .*first start needs PD`);
@@ -195,7 +195,7 @@ describe("an embedded node under PD", function () {
     assert.equal(String(await restarted.getAndPut("a", "2")), "1");
   });
 
-  it("serves again when its nodes exchange addresses, also while one of them is missing", async () => {
+  it("serves again when its nodes exchange addresses, also while one of them is missing @long", async () => {
     await startPd();
     const startAt = (i: number, port: number) =>
       start(i, {
@@ -217,7 +217,7 @@ describe("an embedded node under PD", function () {
   });
 
   for (const lost of ["db", "raft"])
-    it(`rejoins by its error's advice after losing only its ${lost} folder, and is told of missed invocations`, async () => {
+    it(`rejoins by its error's advice after losing only its ${lost} folder, and is told of missed invocations @long`, async () => {
       await startPd();
       const seen: string[] = [];
       const options: Partial<EmbedOptions> = {
@@ -337,7 +337,7 @@ describe("an embedded node under PD", function () {
     assert.equal(String(await restored.get("a")), "1");
   });
 
-  it("serves before a long election timeout, also after a restart, and reports a replica that PD moves", async () => {
+  it("serves before a long election timeout, also after a restart, and reports a replica that PD moves @long", async () => {
     await startPd();
     const missed: boolean[] = [];
     const startPatient = (i: number) =>

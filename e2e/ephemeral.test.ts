@@ -124,7 +124,7 @@ describe("rhea --ephemeral", function () {
     assert.deepEqual([await rhea.code, leftovers(), pids.filter(isAlive)], [0, [], []]);
   });
 
-  it("passes a signal to the command, whose workers can still use the cluster, and ends what it left running", async () => {
+  it("passes a signal to the command, whose workers can still use the cluster, and ends what it left running @long", async () => {
     save(
       "job",
       `#!/bin/sh
@@ -152,7 +152,7 @@ wait
     await until("all is gone", async () => !pids.some(isAlive) && leftovers().length === 0);
   });
 
-  it("does not run the command if the files are wrong or a RheaData is refused", async () => {
+  it("does not run the command if the files are wrong or a RheaData is refused @long", async () => {
     const [, data = ""] = TEAM.split("---\n");
     save("data.yaml", data);
     save("rival.yaml", data.replace("name: settings", "name: rival"));

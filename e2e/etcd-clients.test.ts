@@ -15,7 +15,7 @@ const WAIT_MS = 90_000;
 
 const PYTHON = process.env["OPENSTACK_PYTHON"] ?? "";
 
-describe("programs written for etcd (need .ci/install and .ci/env)", function () {
+describe("programs written for etcd (need .ci/install and .ci/env) @long", function () {
   this.timeout(400_000);
   let cluster: KeyspaceCluster;
   let patroni: PatroniCluster | undefined;
@@ -118,7 +118,7 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
     }
   });
 
-  it("Patroni keeps its primary through a rolling restart and revoked and expired tokens, then fails over (needs PostgreSQL) @long", async function () {
+  it("Patroni keeps its primary through a rolling restart and revoked and expired tokens, then fails over (needs PostgreSQL)", async function () {
     if (!hasPostgres) this.skip();
     await enableAuth();
     const pg = (patroni = new PatroniCluster({

@@ -50,7 +50,7 @@ describe("rheactl history and rollback", function () {
       rheactl: async (args) => (await rheactlAs("client", "app.billing", args)).text,
     }));
 
-  it("change nothing unless the user says yes, and read the past", async () => {
+  it("change nothing unless the user says yes, and read the past @long", async () => {
     await keep("ask");
     for (const text of ["old", "new"]) await root.put("billing/ask/k", text);
     const [, first] = await root.history("billing/ask/k");
@@ -67,7 +67,7 @@ describe("rheactl history and rollback", function () {
     assert.equal(await value("billing/ask/k"), "old");
   });
 
-  it("say that git declares a key, and name the restore for a rollback that is too large", async () => {
+  it("say that git declares a key, and name the restore for a rollback that is too large @long", async () => {
     await keep("git", { data: { k: "1" } });
     await keep("git", { data: { k: "2" } });
     assert.match((await team("rollback billing/git/k --dry-run")).text, /RheaData git declares "billing\/git\/k"/);
@@ -80,7 +80,7 @@ describe("rheactl history and rollback", function () {
     assert.match(text, restore);
   });
 
-  it("read one version, and show the lines in which two differ", async () => {
+  it("read one version, and show the lines in which two differ @long", async () => {
     await keep("files");
     const flags = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`flag${at}`, { on: true }]));
     for (const state of ["first", "second", "third"])
@@ -117,7 +117,7 @@ describe("rheactl history and rollback", function () {
     }
   });
 
-  it("say in a dry run that a rule or git would refuse the rollback", async () => {
+  it("say in a dry run that a rule or git would refuse the rollback @long", async () => {
     await keep("ruled", { data: { fixed: "1" } });
     for (const text of ["1000", "10"]) await root.put("billing/ruled/percent", text);
     const values = [{ keys: "percent", schema: { type: "integer", maximum: 100 } }];
@@ -130,7 +130,7 @@ describe("rheactl history and rollback", function () {
     assert.notEqual(ruled!.code, 0);
   });
 
-  it("leave the keys that git declares out of a prefix's rollback", async () => {
+  it("leave the keys that git declares out of a prefix's rollback @long", async () => {
     await keep("mixed", { data: { declared: "bad" } });
     await root.put("billing/mixed/own", "good");
     const [good] = await root.history("billing/mixed/own");
@@ -158,7 +158,7 @@ describe("rheactl history and rollback", function () {
     assert.match((await team("history billing/plain")).text, /no RheaData keeps history for key "billing\/plain"/);
   });
 
-  it("count history toward the user's usage, and not as keys", async () => {
+  it("count history toward the user's usage, and not as keys @long", async () => {
     await root.admin.putUser({ name: "shop", grants: [{ prefix: "shop/", access: "write" }], quotaBytes: 1 << 20 });
     await keep("shop", { prefix: "shop/" });
     await root.putAll(["a", "b", "c"].map((name) => ({ key: `shop/${name}`, value: Buffer.alloc(500_000) })));

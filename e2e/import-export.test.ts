@@ -30,7 +30,7 @@ describe("rheactl export and import", function () {
     ];
     await kv.putAll(entries);
     await kv.put("0", "expires", { ttlMs: HOUR_MS });
-    await Promise.all(sequences.map(({ key, next }) => kv.getSequence(key, next)));
+    await Promise.all(sequences.map(({ key, next }) => kv.getSequence(key, next, { timeoutMs: 60_000 })));
     assert.deepEqual(await Array.fromAsync(kv.sequences({ prefix: "n/21" })), sequences.slice(1_101, 1_201));
     assert.equal(
       await rheactl("export", "--prefix", "a", "--no-counters"),
@@ -41,7 +41,7 @@ describe("rheactl export and import", function () {
     for (const encoding of [[], ["--base64"]]) {
       assert.match(await rheactl("export", file, ...encoding), /^exported 5 keys and 1502 sequences/);
       await kv.deleteAll(["0", ...entries.map(({ key }) => key)]);
-      await Promise.all(sequences.map(({ key }) => kv.resetSequence(key)));
+      await Promise.all(sequences.map(({ key }) => kv.resetSequence(key, { timeoutMs: 60_000 })));
       assert.equal(await rheactl("export"), "");
       await rheactl("import", file);
       assert.deepEqual(await kv.scan({ start: "a" }), entries);
@@ -51,7 +51,7 @@ describe("rheactl export and import", function () {
     }
   });
 
-  it("fail when the output is cut short, and for the region of a keyspace", async () => {
+  it("fail when the output is cut short, and for the region of a keyspace @long", async () => {
     const kv = await cluster.start();
     await kv.put("a", "x".repeat(20_000));
     await rheactl("keyspace", "create", "tenant");

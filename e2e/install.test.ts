@@ -113,9 +113,15 @@ describe("the package rhea serves a put when it is installed from", function () 
     assert.equal(builds().length, 1, "the first start with a compiler builds the binding");
   }
 
-  it("the tarball of npm pack, and without a compiler as a throwaway cluster", async () => {
+  function tarball(): string {
     const release = prebuiltRelease();
-    await installAndUse(release === undefined ? pack(inClone("")) : `${release}/${TARBALL}`);
+    return release === undefined ? pack(inClone("")) : `${release}/${TARBALL}`;
+  }
+
+  it("the tarball of npm pack", () => installAndUse(tarball()));
+
+  it("that tarball without a compiler, as a throwaway cluster @long", async () => {
+    await installAndUse(tarball());
     await useWithoutBinding(at("my project"));
   });
 

@@ -18,7 +18,7 @@ async function move(admin: Admin, fromStoreId: number, storeId: number): Promise
   await until(`the move from ${fromStoreId} to ${storeId}`, hasMoved, 60_000);
 }
 
-describe("a replica that moves away and back", function () {
+describe("a replica that moves away and back @long", function () {
   this.timeout(240_000);
   const cluster = suiteCluster("moving", 4);
 

@@ -194,7 +194,7 @@ describe("existing etcd credentials", function () {
     await assert.rejects(ctl(copy, "get /private/b"), /user name is empty/);
   });
 
-  it("stores a value of the largest size", async () => {
+  it("stores a value of the largest size @long", async () => {
     const value = randomBytes((10 << 20) - 16).toString("base64");
     // On a busy machine, replicating it can take longer than etcd's request timeout.
     const answered = async () => {
@@ -204,7 +204,7 @@ describe("existing etcd credentials", function () {
     assert.match(await until("the put is answered", answered, 60_000), /^200 /);
   });
 
-  it("backs up and restores the settings, and a value above the default limit", async () => {
+  it("backs up and restores the settings, and a value above the default limit @long", async () => {
     await rheactl(
       `keyspace create saved --client-ca ${at("company.crt")} --client-names clerk --password-login on --max-txn-ops 9 --max-request-bytes 10Mi`,
     );

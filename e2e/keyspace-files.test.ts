@@ -95,7 +95,7 @@ describe("moving between etcd and a keyspace", function () {
     assert.match(await keyspace("delete b --yes"), /is deleted/);
   });
 
-  itWithEtcd("a restored or imported copy admits and refuses the same callers as its source", async () => {
+  itWithEtcd("a restored or imported copy admits and refuses the same callers as its source @long", async () => {
     const [etcd] = await Promise.all([startEtcd(at("source")), cluster.start()]);
     const { regionId } = JSON.parse(await keyspace("create own -o json")) as { regionId: number };
     for (const [name, url] of Object.entries({ etcd, rhea: await urlOf("own") })) {
@@ -137,7 +137,7 @@ describe("moving between etcd and a keyspace", function () {
     await assertSameAccess(await startEtcd(at("salvaged"), at("offline.db")));
   });
 
-  itWithEtcd("a running etcd is imported, unless it is written to meanwhile", async () => {
+  itWithEtcd("a running etcd is imported, unless it is written to meanwhile @long", async () => {
     const [source] = await Promise.all([startEtcd(at("source")), cluster.start()]);
     const lease = await fillEtcd(source);
     const { revision, kvs } = await contentOf(source);

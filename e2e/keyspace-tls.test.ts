@@ -33,7 +33,7 @@ const put = (session: ClientHttp2Session) => begin(session, "Put", { key: "k" })
 const untilServed = (session: ClientHttp2Session) =>
   until("a put succeeds", async () => (await put(session)) === "0", 60_000);
 
-describe("keyspaces under TLS", function () {
+describe("keyspaces under TLS @long", function () {
   this.timeout(120_000);
   let cluster: TlsCluster;
   let admin: Admin;

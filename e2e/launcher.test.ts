@@ -81,7 +81,7 @@ describe("rhea", function () {
     await until("the metric counts a pack", isPacking, WAIT_MS).finally(() => client.close());
   });
 
-  it("serves HTTP despite a taken port, after --once and after each crash, also without PD, until --stop", async () => {
+  it("serves HTTP despite a taken port, after --once and after each crash, also without PD, until --stop @long", async () => {
     const base = await freeBase();
     const squatters = [15, 15 - 1_000].map((offset) => createServer().listen(base + offset, "127.0.0.1"));
     const { out } = await rhea(file, "--once", `--port-base=${base}`).finally(() => {
@@ -125,7 +125,7 @@ describe("rhea", function () {
     assert.deepEqual(pidsIn(out).map(isAlive), [false, false]);
   });
 
-  it("leaves servers running after --once, and none of them after SIGKILL of the launcher that adopted them", async () => {
+  it("leaves servers running after --once, and none of them after SIGKILL of the launcher that adopted them @long", async () => {
     const base = await freeBase();
     const pids = pidsIn((await rhea(file, "--once", `--port-base=${base}`)).out);
     const again = launch(PROGRAMS.rhea, ["--data-dir", dataDir, "--once"]);
@@ -197,7 +197,7 @@ describe("rhea", function () {
     assert.deepEqual(await stepsUntilReady(), []);
   });
 
-  it("creates the keyspaces of its file, follows edits, and keeps one whose document is removed", async () => {
+  it("creates the keyspaces of its file, follows edits, and keeps one whose document is removed @long", async () => {
     writeFileSync(file, `${EXAMPLE}---\n{ apiVersion: v1, kind: Namespace, metadata: { name: apps } }\n`);
     const base = await freeBase();
     const launcher = await foreground(base);

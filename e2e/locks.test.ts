@@ -77,7 +77,7 @@ describe("locks on real processes", function () {
     await paused.childEnds();
   });
 
-  it("examples/election hands the lead to the next candidate", async () => {
+  it("examples/election hands the lead to the next candidate @long", async () => {
     const kv = await cluster.start();
     const ada = launch(CANDIDATE, ["ada", cluster.pd, "600000"]);
     await ada.says(/ada leads/, 60_000);

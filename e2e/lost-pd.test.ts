@@ -14,7 +14,7 @@ const KEYS = 12_000;
 const REGIONS = 8;
 const keyOf = (i: number): string => `k${String(i).padStart(5, "0")}`;
 
-describe("a placement driver that lost all of its data", function () {
+describe("a placement driver that lost all of its data @long", function () {
   this.timeout(300_000);
   let pds: Member[] = [];
   let stores: Member[] = [];
@@ -121,7 +121,7 @@ describe("a placement driver that lost all of its data", function () {
   };
 
   for (const count of [1, 3]) {
-    it(`${count} members: wiped while the stores run, which serve all the while${count === 3 ? " @long" : ""}`, async () => {
+    it(`${count} members: wiped while the stores run, which serve all the while`, async () => {
       await prepare(count);
       await stopAll(pds, "SIGKILL");
       await wipePds();
@@ -140,7 +140,7 @@ describe("a placement driver that lost all of its data", function () {
       await assertWorksAgain();
     });
 
-    it(`${count} members: everything stopped, PD wiped, all started @long`, async () => {
+    it(`${count} members: everything stopped, PD wiped, all started`, async () => {
       await prepare(count);
       await stopAll([...stores, ...pds], "SIGKILL");
       await wipePds();

@@ -21,7 +21,7 @@ interface Part {
 
 const KEYS = Array.from({ length: 50 }, (_, i) => String(i));
 
-describe("a site whose stores all restart", function () {
+describe("a site whose stores all restart @long", function () {
   this.timeout(120_000);
   let pd: Part;
   let stores: Part[] = [];
@@ -99,7 +99,7 @@ describe("a site whose stores all restart", function () {
     await process.says(/ ready: [^]* ready: /, 60_000);
   };
 
-  it("lets stores whose disks are older begin anew by themselves, one after the other, and nothing is lost @long", async () => {
+  it("lets stores whose disks are older begin anew by themselves, one after the other, and nothing is lost", async () => {
     for (let times = 0; times < 3; times++) {
       const next = await bringBackOlderDisk("down");
       await Promise.all([pd, ...stores].map(start));
@@ -112,7 +112,7 @@ describe("a site whose stores all restart", function () {
   });
 
   for (const takenWhile of ["down", "running"] as const) {
-    it(`never lets an older disk take part where an operator replaces stores (image taken while it was ${takenWhile}) @long`, async () => {
+    it(`never lets an older disk take part where an operator replaces stores (image taken while it was ${takenWhile})`, async () => {
       await (await reconnect()).admin.setClusterConfig({ repair: "operator" });
       const next = await bringBackOlderDisk(takenWhile);
       const [a, b, c] = stores as [Part, Part, Part];
@@ -151,7 +151,7 @@ describe("a site whose stores all restart", function () {
     };
   }
 
-  it("comes back by itself where the only witness of a store is an older disk that PD refuses @long", async () => {
+  it("comes back by itself where the only witness of a store is an older disk that PD refuses", async () => {
     const [a, b, c] = stores as [Part, Part, Part];
     const restore = copyFiles(a);
     await kill(a);
@@ -169,7 +169,7 @@ describe("a site whose stores all restart", function () {
     await check("first", "acknowledged");
   });
 
-  it("loses nothing to a running disk that was copied just after PD and another store had died (skipped where files have no creation time) @long", async function () {
+  it("loses nothing to a running disk that was copied just after PD and another store had died (skipped where files have no creation time)", async function () {
     if (statSync(at()).birthtimeMs === 0 || statSync("/proc/self").birthtimeMs !== 0) this.skip();
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(c, pd);
@@ -191,7 +191,7 @@ describe("a site whose stores all restart", function () {
     await check("first", "second");
   });
 
-  it("finds the log of an older disk no longer, however often it is started @long", async () => {
+  it("finds the log of an older disk no longer, however often it is started", async () => {
     await bringBackOlderDisk("running");
     const [a, b] = stores as [Part, Part, Part];
     await start(b);
@@ -205,7 +205,7 @@ describe("a site whose stores all restart", function () {
     assert.deepEqual(ends, Array(3).fill(ends[0]));
   });
 
-  it("takes the newest disk after inactive boots that PD has heard of @long", async () => {
+  it("takes the newest disk after inactive boots that PD has heard of", async () => {
     const [a, b] = stores as [Part, Part, Part];
     await kill(...stores);
     for (let times = 0; times < 2; times++) {
@@ -227,7 +227,7 @@ describe("a site whose stores all restart", function () {
     await check("first", "second");
   });
 
-  it("waits for PD or a person where one store is gone too, and says for whom @long", async () => {
+  it("waits for PD or a person where one store is gone too, and says for whom", async () => {
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(pd, ...stores);
     await Promise.all([start(a), start(b)]);

@@ -12,7 +12,7 @@ import { folderPerTest } from "@rhea/testkit";
 import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
 
-describe("PD's members", function () {
+describe("PD's members @long", function () {
   this.timeout(120_000);
   let admin: Admin | undefined;
   const members = new Map<string, Member>();

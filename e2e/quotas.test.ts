@@ -186,7 +186,7 @@ describe("a user's quota", function () {
     await root.admin.keyspaces.delete(keyspace);
   });
 
-  it("holds without PD and after a restart of everything, and ends when it is raised", async () => {
+  it("holds without PD and after a restart of everything, and ends when it is raised @long", async () => {
     const kv = await addUser("logs");
     await fill(kv, "logs");
     await exceedFar(kv, "logs");
@@ -208,7 +208,7 @@ describe("a user's quota", function () {
     await until("puts work again", () => isAccepted(kv.put("logs/a", "")), WAIT_MS);
   });
 
-  it("is managed and shown by rheactl", async () => {
+  it("is managed and shown by rheactl @long", async () => {
     assert.equal(
       await rheactl("user add billing --write billing/ --read prices/ --quota 10Mi"),
       'user billing added: write "billing/", read "prices/", quota 10.0 MiB\n',
@@ -273,7 +273,7 @@ describe("a user's quota", function () {
     await root.admin.setClusterConfig({ repair: "pd" });
   });
 
-  it("comes back from a backup, with the usage", async () => {
+  it("comes back from a backup, with the usage @long", async () => {
     const kv = await addUser("saved");
     const count = await fill(kv, "saved");
     await exceedFar(kv, "saved");

@@ -217,7 +217,7 @@ describe("a revoked certificate", function () {
     assert.equal((await bob.admin.clusterInfo()).config?.revocations, null);
   });
 
-  it("is refused by a gateway that knows only stores, and by a PD that has lost its disk", async () => {
+  it("is refused by a gateway that knows only stores, and by a PD that has lost its disk @long", async () => {
     await revoke();
     install(fresh.ada, mounted("user-ada"));
     const assertGatewayRefuses = async (target?: string[]) => {

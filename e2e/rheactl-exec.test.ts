@@ -13,7 +13,7 @@ import { suiteCluster } from "./harness/local-cluster.js";
 import { blocksOf } from "./harness/page.js";
 import { killAll, launch, PROGRAMS, until } from "./harness/process.js";
 
-describe("rheactl watch --exec", function () {
+describe("rheactl watch --exec @long", function () {
   this.timeout(120_000);
   const cluster = suiteCluster("exec");
   afterEach(killAll);

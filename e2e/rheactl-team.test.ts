@@ -47,7 +47,7 @@ describe("rheactl with the rights of a RheaUser", function () {
   });
   after(() => cluster.close());
 
-  it("diffs its RheaData with the deletions, browses and exports its keys, and gets no further", async () => {
+  it("diffs its RheaData with the deletions, browses and exports its keys, and gets no further @long", async () => {
     const [team, admin] = [await newUser(), await cluster.certificate("admin", "root")];
     const document = (prefix: string, data: object): string => {
       const spec = { clusterName: "demo", prefix, data };
@@ -115,7 +115,7 @@ describe("rheactl with the rights of a RheaUser", function () {
     assert.equal(await stored(), "2,3,1,1");
   });
 
-  it("can preview a policy, but only a user who may write the records can change or pass it", async () => {
+  it("can preview a policy, but only a user who may write the records can change or pass it @long", async () => {
     const write = (prefix: string) => ({ prefix, access: "write" as const });
     const list = [
       pdUserOf({
@@ -186,7 +186,7 @@ describe("rheactl with the rights of a RheaUser", function () {
     assert.match((await ctl(team, `sync --prefix billing/noce/ --dir ${at()} --once`)).err, /no key begins with/);
   });
 
-  it("never has half a transaction in its files, even if sync is killed or its disk is full", async () => {
+  it("never has half a transaction in its files, even if sync is killed or its disk is full @long", async () => {
     const commit = (value: string) => root.atomic().put("billing/t/a", value).put("billing/t/z", value).commit();
     assert.equal((await ctl(await cluster.certificate("admin", "root"), "split --key billing/t/m")).code, 0);
     await commit("0");
@@ -214,7 +214,7 @@ describe("rheactl with the rights of a RheaUser", function () {
     assert.equal(readdirSync(at("files/..rhea")).length, 3);
   });
 
-  it("keeps its files through a revocation, a lost grant and an outage, and then follows again", async () => {
+  it("keeps its files through a revocation, a lost grant and an outage, and then follows again @long", async () => {
     await root.put("billing/r/a", "old");
     const mounted = await newUser();
     const running = await startSync(mounted, "billing/r/");

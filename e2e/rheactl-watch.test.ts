@@ -18,7 +18,7 @@ const recordsIn = (said: string) =>
     .split("\n")
     .map((line) => JSON.parse(line) as Record<string, unknown>);
 
-describe("rheactl watch", function () {
+describe("rheactl watch @long", function () {
   this.timeout(120_000);
   const cluster = suiteCluster("watch");
   afterEach(killAll);

@@ -13,6 +13,9 @@ const ONLY_READ = ["backup list", "backup verify", "backup get", "backup scan", 
 const DETAILS =
   /^--(from|to|at|id|source-cluster|base64|owner|allow-auth-off|dry-run|yes|skip-if-restored|result-file|supersede-cluster|\w+-margin|scratch-dir|abort|s3-.*|encryption-.*)$/;
 
+/** The operations that every commit tests. */
+const SAMPLE = ["a rollback of the whole cluster", "a restore into a new cluster", "a rollback of a prefix"];
+
 /** What the generated reference says of `rheactl`. */
 function commandsThatGoBack(): string[] {
   const reference = readFileSync(new URL("../docs/reference/cli.md", import.meta.url), "utf8");
@@ -64,7 +67,7 @@ describe("going back in time", function () {
   for (const [name, { excused, run }] of Object.entries(OPERATIONS)) {
     const checked = (Object.keys(SAFEGUARDS) as Safeguard[]).filter((safeguard) => excused[safeguard] === undefined);
     if (checked.length === 0) continue;
-    it(`by ${name} keeps ${checked.join(", ")}`, async () => {
+    it(`by ${name} keeps ${checked.join(", ")}${SAMPLE.includes(name) ? "" : " @long"}`, async () => {
       assert.ok(run !== undefined, "a row that does not run needs a reason for every safeguard");
       const id = `tenant${++lastId}`;
       const tenant = { counters: new Counters(id), users: new NativeUsers(id), keyspace: new Keyspace(id) };

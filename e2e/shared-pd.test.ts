@@ -21,7 +21,7 @@ const validity = () => ({ nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng }
 const newCa = () => createCa({ name: "test", ...validity() });
 type Ca = Awaited<ReturnType<typeof newCa>>;
 
-describe("clusters that share a PD", function () {
+describe("clusters that share a PD @long", function () {
   this.timeout(240_000);
   const folder = folderPerSuite();
   let pdAddress = "";

@@ -7,7 +7,7 @@ import { folderPerTest } from "@rhea/testkit";
 import { inClone } from "./harness/page.js";
 import { PROGRAMS, isAlive, run, signalIfRunning, until } from "./harness/process.js";
 
-describe("Rhea's programs", function () {
+describe("Rhea's programs @long", function () {
   this.timeout(120_000);
   const at = folderPerTest();
 

@@ -37,7 +37,7 @@ function takeWith(clients: readonly RheaClient[]) {
   return { seen, stop };
 }
 
-describe("timestamps of real processes", function () {
+describe("timestamps of real processes @long", function () {
   this.timeout(120_000 + KILLS * 30_000);
   const closers = closersPerTest();
   const at = folderPerTest();

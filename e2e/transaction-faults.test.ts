@@ -37,7 +37,7 @@ const PADDING_BYTES = 1_024;
 const COMPACTIONS = 5;
 const WAIT_MS = 120_000;
 
-describe("transactions on processes that are killed", function () {
+describe("transactions on processes that are killed @long", function () {
   this.timeout(SECONDS * 1_000 + 5 * WAIT_MS);
   const random = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1));
   const folder = folderPerSuite();

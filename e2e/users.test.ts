@@ -110,7 +110,7 @@ describe("users of a cluster", function () {
     for (const call of [...READS, ...WRITES]) await assert.rejects(call(bob, "own"), DENIED, String(call));
   });
 
-  it("are served and held to their grants by stores that restart while PD is away", async () => {
+  it("are served and held to their grants by stores that restart while PD is away @long", async () => {
     const eve = await onlyUser("eve");
     await eve.put("own/1", "kept");
     await killAll();

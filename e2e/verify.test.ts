@@ -48,7 +48,7 @@ describe("replicas that differ", function () {
     await engine.close();
   };
 
-  it("keep the chosen value when no majority agrees, by the steps of the runbook", async () => {
+  it("keep the chosen value when no majority agrees, by the steps of the runbook @long", async () => {
     await (await cluster.start()).put("k", "right");
     const [{ regionId } = assert.fail()] = (await verify()).findings;
     await cluster.stop();

@@ -7,7 +7,7 @@ import { killAll, PROGRAMS, run, until } from "./harness/process.js";
 
 const KEYS = ["a", "h", "p", "x"];
 
-describe("routing without PD", function () {
+describe("routing without PD @long", function () {
   this.timeout(180_000);
   const at = folderPerTest();
   const before = process.env["RHEA_CACHE_DIR"];

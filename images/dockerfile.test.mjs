@@ -82,7 +82,7 @@ describe("the Dockerfile on distroless's packages (needs buildah, root and .ci/i
   });
   afterEach(() => void buildah.run("rm", "--all"));
 
-  it("builds an image whose programs run, and fails without a library that Node needs @slow", async () => {
+  it("builds an image whose programs run, and fails without a library that Node needs @long", async () => {
     run(process.execPath, "images/write-layers.mjs", folder("first/out"));
     const container = buildah.buildImage(join(ROOT, "Dockerfile"), folder("first"));
     const inImage = (/** @type {string[]} */ ...command) =>

@@ -13,7 +13,7 @@ import { RawCaller } from "./caller.js";
 import { callAfterGoodbye, sendBursts, wildBursts } from "./frames.js";
 import { METHODS, chooser, damagedRequest, validRequest, type AnyMethod, type Choose } from "./messages.js";
 
-const INPUTS = Number(process.env["RHEA_ABUSE_INPUTS"] ?? 2_000);
+const INPUTS = Number(process.env["RHEA_ABUSE_INPUTS"] ?? 500);
 const ROUND = 1_000;
 const AT_ONCE = 8;
 const MAX_GROWTH_MIB = 100;

@@ -41,7 +41,7 @@ async function runProgram(
   await run({ kv, choose: random.int, repeat });
 }
 
-describe("applications", function () {
+describe("applications @long", function () {
   this.timeout(240_000);
   const folder = folderPerSuite();
 

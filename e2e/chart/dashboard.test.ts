@@ -82,7 +82,7 @@ async function startPrometheus(folder: string, targets: readonly object[]) {
   };
 }
 
-describe("the chart's dashboard (needs prometheus)", function () {
+describe("the chart's dashboard (needs prometheus) @long", function () {
   this.timeout(120_000);
   const opened: { close(): unknown }[] = [];
   function closeLater<T extends { close(): unknown }>(resource: T): T {

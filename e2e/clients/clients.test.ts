@@ -181,7 +181,9 @@ describe("the Go, Java and Python clients (need Go and .ci/install python-client
     }).finally(() => Promise.all(started));
   }
 
-  it("counts to 1,000 through faults, and watches each step once", () => countThroughFaults(1_000));
+  it("counts to 200 through faults, and watches each step once", () => countThroughFaults(200));
+
+  it("counts to 1,000 through the same faults @long", () => countThroughFaults(1_000));
 
   it("miscounts through the same faults without sessions @long", () =>
     assert.rejects(countThroughFaults(200, { removesSessions: true }), /the count is wrong/));

@@ -126,7 +126,7 @@ describe("coordination on a cluster", function () {
       assert.ok(readFileSync(inClone(file), "utf8").trimEnd().split("\n").length <= 25, file);
   });
 
-  it("keeps the examples correct through splits and kills (needs Go and .ci/install python-client)", async function () {
+  it("keeps the examples correct through splits and kills (needs Go and .ci/install python-client) @long", async function () {
     if (!hasClientTools()) this.skip();
     await go(["build", "-o", folder("election"), "./examples/election"], inClone("clients/go"));
     const gateway = start(PROGRAMS.gateway, `--address ${address}`);

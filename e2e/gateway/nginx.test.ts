@@ -16,7 +16,7 @@ const WATCHER = `
     source.addEventListener(type, ({ data = "" }) => console.log(type + data));
   setInterval(() => {}, 60_000);`;
 
-describe("the gateway behind nginx (needs nginx)", function () {
+describe("the gateway behind nginx (needs nginx) @long", function () {
   this.timeout(180_000);
   const folder = folderPerSuite();
   let [storeAddress, up, down] = ["", "", ""];

@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 const CORE_SPECS = ["00-image", "10-first-minutes", "20-scale", "30-pods"];
 
 const USAGE = `usage: npm run test:kube -- [options]
-  --core           only ${CORE_SPECS.join(", ")}; --only adds to them
+  --core           only ${CORE_SPECS.join(", ")}, without tests tagged @long; --only adds specs
   --only TEXT      only the spec files whose name contains TEXT (repeatable)
   --grep TEXT      only the tests whose title contains TEXT
   --lanes N        spec files at once, but those named *.alone.kube.ts (default 2)
@@ -20,7 +20,7 @@ If RHEA_RELEASE_DIR holds the image of \`npm run release\`, that image is tested
 `;
 
 /**
- * @typedef {{ only: string[], grep: string | undefined, lanes: number, nodes: number, cluster: string | undefined, keep: boolean, build: boolean, isOnRhea: boolean }} Options
+ * @typedef {{ only: string[], grep: string | undefined, lanes: number, nodes: number, cluster: string | undefined, keep: boolean, build: boolean, isCore: boolean, isOnRhea: boolean }} Options
  */
 
 /**
@@ -57,6 +57,7 @@ export function readOptions() {
     if (cluster !== undefined && !/^[a-z0-9]{1,20}$/.test(cluster)) {
       throw new Error(`--cluster ${cluster}: 1 to 20 lower-case letters and digits are needed`);
     }
+    if (values.core && grep !== undefined) throw new Error("--core chooses tests by title: use --only with --grep");
     const isKept = keep || cluster !== undefined;
     const build = !values["no-build"];
     return {
@@ -67,6 +68,7 @@ export function readOptions() {
       cluster,
       keep: isKept,
       build,
+      isCore: values.core,
       isOnRhea: values["on-rhea"],
     };
   } catch (error) {

@@ -203,6 +203,7 @@ async function runSpec(file, env, isGathered) {
     ...["--no-config", "--bail", "--exit", "--forbid-only", "--timeout", String(TEST_LIMIT_MS)],
     ...["--reporter", join(HERE, "reporter.cjs")],
     ...(options.grep === undefined ? [] : ["--fgrep", options.grep]),
+    ...(options.isCore ? ["--fgrep", "@long", "--invert"] : []),
     join(HERE, "specs", file),
   ];
   if (!isGathered) console.log(`\n  ${title}`);

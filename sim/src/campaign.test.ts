@@ -86,7 +86,7 @@ describe("store campaign", function () {
     it(`${pairs} pairs of clusters on the same machines keep what is theirs${pairs > 2 ? " @long" : ""}`, () =>
       run(1, pairs, { profile: "twoClusters", processes: PROCESSES }));
 
-  it(`${LEARNER_SEEDS} worlds with learners get them back after every fault, and reads from them are linearizable`, async () => {
+  it(`${LEARNER_SEEDS} worlds with learners get them back after every fault, and reads from them are linearizable @long`, async () => {
     const counts = (await run(1, LEARNER_SEEDS, { profile: "learners" })).map(({ faults }) => faults);
     const { learnerRead = 0 } = assertCounted(counts, ["add-learner"]);
     assert(learnerRead >= 100, `learners answered only ${learnerRead} reads`);

@@ -26,7 +26,7 @@ const given = process.env["WORLD"];
 describe("cluster worlds", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
 
-  it(`world ${given ?? 1} holds every invariant and replays exactly`, async () => {
+  it(`world ${given ?? 1} holds every invariant and replays exactly @long`, async () => {
     const [seed, scenario] = [Number(given ?? 1), oneOf(CLUSTER_SCENARIOS, process.env["SCENARIO"])];
     const report = await runClusterSimulation(seed, scenario, given === undefined ? undefined : print);
     assert.deepEqual(

@@ -5,9 +5,10 @@ import { runExpirySimulation } from "./world/expiry-simulation.js";
 const SOMETIMES = ["expired", "deletedByList", "siteRestart", "kill", "clockJump", "split", "transfer"];
 
 describe("expiry worlds", () => {
-  itHolds("let no key go early, come back or stay for good, and are linearizable", {
+  itHolds("let no key go early, come back or stay for good, and are linearizable @long", {
     run: runExpirySimulation,
     seeds: process.env["EXPIRY_SEEDS"] ?? "1-4",
+    sample: "1",
     sometimes: SOMETIMES,
   });
 });

@@ -6,9 +6,10 @@ import { runMixedSimulation } from "./world/mixed-simulation.js";
 const SOMETIMES = [...MIX_COMMANDS, "unknown", "crash", "clockJump", "split", "transfer"];
 
 describe("mixed worlds", () => {
-  itHolds("are linearizable with every command", {
+  itHolds("are linearizable with every command @long", {
     run: runMixedSimulation,
     seeds: process.env["MIXED_SEEDS"] ?? "1-4",
+    sample: "1",
     sometimes: SOMETIMES,
   });
 });

@@ -7,13 +7,13 @@ describe("image", () => {
   const pd = ["rhea-pd", "--name", "pd", "--data-dir", "/var/lib/rhea/pd", "--address", "0.0.0.0:7400", "--insecure"];
 
   for (const program of ["rheactl", "rhea-store", "rhea-pd", "rhea-operator"]) {
-    it(`${program} tells its version`, async () => {
+    it(`${program} tells its version @long`, async () => {
       const { code, out } = await lane.run(`version-${program}`, [program, "--version"]);
       assert.deepEqual({ code, isVersion: /^\d+\.\d+\.\d+\n$/.test(out) }, { code: 0, isVersion: true }, out);
     });
   }
 
-  it("rhea-store refuses a flag that it does not know", async () => {
+  it("rhea-store refuses a flag that it does not know @long", async () => {
     const { code, out } = await lane.run("bad-flag", ["rhea-store", "--name", "s", "--no-such-flag", "1"]);
     assert.equal(code, 2, out);
     assert.match(out, /INVALID_CONFIG: .*--no-such-flag/);

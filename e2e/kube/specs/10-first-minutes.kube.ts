@@ -60,7 +60,7 @@ describe("first minutes", () => {
     assert.match(table, /demo-store-2\s/);
   });
 
-  it("a second apply of the same file changes nothing, and nobody writes while nothing happens", async () => {
+  it("a second apply of the same file changes nothing, and nobody writes while nothing happens @long", async () => {
     await demo().untilReady(30_000);
     // The last event of the start may still be under way: twice the same look begins the count.
     const before = await until(
@@ -77,12 +77,12 @@ describe("first minutes", () => {
     assert.deepEqual(await versions(), before);
   });
 
-  it("rheactl in a pod with the client's Secret writes and reads", async () => {
+  it("rheactl in a pod with the client's Secret writes and reads @long", async () => {
     assert.deepEqual(await demo().rheactl(["put", "greeting", "hello"]), { code: 0, out: "" });
     assert.deepEqual(await demo().rheactl(["get", "greeting"]), { code: 0, out: "hello\n" });
   });
 
-  it("a pod without a certificate is refused", async () => {
+  it("a pod without a certificate is refused @long", async () => {
     const { code, out } = await lane.run("stranger", [
       "rheactl",
       "--pd",
@@ -107,7 +107,7 @@ describe("first minutes", () => {
     assert.equal(shell.out, "1\n", shell.err);
   });
 
-  it("kubectl rhea dashboard shows the stores, the operator's status and events, and the keys, on a phone", async () => {
+  it("kubectl rhea dashboard shows the stores, the operator's status and events, and the keys, on a phone @long", async () => {
     const browser = await launchBrowser();
     const dashboard = await launchDashboard(PLUGIN, ["--namespace", lane.namespace, "dashboard", "demo"]);
     try {
@@ -191,7 +191,7 @@ describe("first minutes", () => {
     note("rules tried on the API server", String(tried));
   });
 
-  it("an image that cannot be pulled shows as Blocked with the fix", async () => {
+  it("an image that cannot be pulled shows as Blocked with the fix @long", async () => {
     const lost = lane.rheaCluster("lost");
     await lost.apply({
       image: "rhea:no-such-tag",
@@ -208,7 +208,7 @@ describe("first minutes", () => {
     await lost.remove();
   });
 
-  it("a storage class that does not exist shows as Blocked with the fix", async () => {
+  it("a storage class that does not exist shows as Blocked with the fix @long", async () => {
     const lost = lane.rheaCluster("classless");
     await lost.apply({
       pd: { replicas: 1, storage: { size: "1Gi", className: "nowhere" } },
@@ -237,7 +237,7 @@ describe("first minutes", () => {
     }
   });
 
-  it("deleting the cluster keeps its volumes and its CA, and a cluster of the same name has its data back", async () => {
+  it("deleting the cluster keeps its volumes and its CA, and a cluster of the same name has its data back @long", async () => {
     const claims = async () =>
       (await lane.list<KubeObject>("PersistentVolumeClaim", "rheakv.io/cluster=demo")).map(
         ({ metadata }) => metadata.uid,

@@ -55,7 +55,7 @@ describe("scale", () => {
     assert.equal(claims.length, 3);
   });
 
-  it("a scale-in that is taken back during the drain leaves the store where it was", async () => {
+  it("a scale-in that is taken back during the drain leaves the store where it was @long", async () => {
     await demo().apply(spec(4));
     await demo().until(
       "four stores have regions",
@@ -81,7 +81,7 @@ describe("scale", () => {
     assert.deepEqual(names((await demo().get()) ?? assert.fail()), before);
   });
 
-  it("grows by the number of regions, and shrinks when the target is raised", async () => {
+  it("grows by the number of regions, and shrinks when the target is raised @long", async () => {
     const grown = await demo().get();
     const regions = grown?.status?.regions?.total ?? 0;
     const target = Math.max(1, Math.floor((regions * 3) / 5) - 1); // five stores would be just too few or just enough

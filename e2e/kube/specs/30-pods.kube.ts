@@ -68,7 +68,7 @@ describe("pods", () => {
     );
   });
 
-  it("a killed store process is back at once", async function () {
+  it("a killed store process is back at once @long", async function () {
     needsNodes(this);
     const load = await startLoad(await demo().connect(), { writers: 2, pauseMs: 20, prefix: "kill/" });
     const pod = await lane.get<Pod>("Pod", "demo-store-2");
@@ -122,7 +122,7 @@ describe("pods", () => {
   }
 
   // Before any pod of PD is deleted: a later pod is told from its start that it has served.
-  it("the first member of PD does not begin a second PD when its volume is wiped under its pod", async () => {
+  it("the first member of PD does not begin a second PD when its volume is wiped under its pod @long", async () => {
     await demo().apply({ ...spec, mode: "Paused" });
     await demo().until("it is paused", (c) => /Paused/.test(conditionOf(c, "Blocked")?.message ?? ""), 30_000);
     await lane.exec("demo-pd-0", ["node", "-e", "fs.renameSync('/var/lib/rhea/data', '/var/lib/rhea/gone')"]);
@@ -131,7 +131,7 @@ describe("pods", () => {
     await untilReplaced("demo-pd-0");
   });
 
-  it("PD without its leader goes on", async () => {
+  it("PD without its leader goes on @long", async () => {
     const admin = await demo().admin();
     const leader = (await admin.members()).find(({ isLeader }) => isLeader)?.name ?? assert.fail("nobody leads");
     const load = await startLoad(await demo().connect(), { writers: 2, pauseMs: 20, prefix: "pd/" });
@@ -161,7 +161,7 @@ describe("pods", () => {
     note("PD member lost to three healthy ones", `${seconds} s`);
   });
 
-  it("kubectl rhea drain empties a store and replaces it", async () => {
+  it("kubectl rhea drain empties a store and replaces it @long", async () => {
     const nodes = await nodesWithStores();
     const [victim] = (await demo().stores()).map(({ metadata }) => metadata.name);
     await lane.patch("RheaStore", victim ?? "", { spec: { drain: true } });
@@ -177,7 +177,7 @@ describe("pods", () => {
     assert.equal(await nodesWithStores(), nodes);
   });
 
-  it("a mistyped storage class can be corrected, and the new class replaces every store", async function () {
+  it("a mistyped storage class can be corrected, and the new class replaces every store @long", async function () {
     needsNodes(this); // for the class "shared"
     const client = await demo().connect();
     const before = await checksum(client);
@@ -203,7 +203,7 @@ describe("pods", () => {
     assert.deepEqual(await checksum(client), before);
   });
 
-  it("three members of PD become one", async () => {
+  it("three members of PD become one @long", async () => {
     await lane.patch("RheaCluster", "demo", { spec: { pd: { replicas: 1 } } });
     await until(
       "one member is left",

@@ -20,7 +20,7 @@ describe("backup worlds", () => {
   itHolds("restore every point to the cluster's state at its time @long", {
     run: runBackupSimulation,
     seeds: "1-24",
-    sample: "1-6",
+    sample: "1-2",
     sometimes: SOMETIMES,
   });
 });

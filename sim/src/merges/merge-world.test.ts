@@ -12,9 +12,10 @@ const REGIONS = Number(process.env["EMPTIED_REGIONS"] ?? 32);
 const SOMETIMES = [...SCENARIOS.map(nameOf), ...BATCH_SCENARIOS, "snapshot over both", "takenBack", "verified"];
 
 describe("merge worlds", () => {
-  itHolds("hold through every harm at every moment of a merge", {
+  itHolds("hold through every harm at every moment of a merge @long", {
     run: runMergeSimulation,
     seeds: `${FIRST}-${LAST}`,
+    sample: "1",
     sometimes: LAST - FIRST + 1 >= SEEDS_PER_ROUND ? SOMETIMES : [],
   });
 

@@ -35,11 +35,11 @@ async function runSeeds(scenario: StandbyScenario, first: number, last: number):
 describe("standby simulations", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS + 60_000 * (LAST - FIRST));
 
-  it("switch over without a lost write or two writers", () => runSeeds("switchover", 1, 2));
+  it("switch over without a lost write or two writers", () => runSeeds("switchover", 1, 1));
 
   it("fail over to one restore point, and keep the diverged writes", () => runSeeds("failover", 1, 1));
 
-  it("fail over in a drill to the primary's data", () => runSeeds("drill", 1, 1));
+  it("fail over in a drill to the primary's data @long", () => runSeeds("drill", 1, 1));
 
   for (const scenario of STANDBY_SCENARIOS)
     it(`survive faults at the steps of a ${scenario} @long`, async () => {

@@ -27,6 +27,7 @@ export {
   isVoter,
   peerById,
   peerOnStore,
+  pendingSince,
   rangeCovers,
   rangesOverlap,
   regionFromProto,

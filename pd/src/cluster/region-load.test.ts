@@ -4,7 +4,7 @@ import { RegionLoadTable } from "./region-load.js";
 import { UNREPORTED } from "./region-map.js";
 import type { RegionView } from "./region.js";
 
-const PAST = { quietSinceMs: -1, steadySinceMs: -1, splitVersion: 0 };
+const PAST = { quietSinceMs: -1, steadySinceMs: -1, pendingSinceMs: [], splitVersion: 0 };
 const REGION = { ...sampleDescriptor(7, [1, 2, 3]), ...UNREPORTED, ...PAST, intervalMs: 5000 };
 
 /** 1,000 reads and 100 writes of 4 KiB a second, for two minutes. */

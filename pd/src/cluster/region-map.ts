@@ -14,10 +14,19 @@
 import { createOrderedMap, type OrderedMap } from "@rhea/common";
 import type { StoreStats } from "@rhea/proto";
 import { hasLoad, RegionHistory, type HistoryView } from "./region-history.js";
-import { peerById, rangeCovers, rangesOverlap, type RegionDescriptor, type RegionView } from "./region.js";
+import {
+  peerById,
+  pendingSince,
+  rangeCovers,
+  rangesOverlap,
+  type RegionDescriptor,
+  type RegionView,
+} from "./region.js";
 
 /** A region counts at least this much (bytes) when stores are compared by size. */
 const MIN_REGION_SCORE = 8 * 1024 * 1024;
+
+const NONE_PENDING: readonly number[] = [];
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type RegionRecord = Mutable<RegionView>;
@@ -25,7 +34,7 @@ type RegionRecord = Mutable<RegionView>;
 /** What a leader's report says beside the descriptor. */
 export type RegionReportFields = Omit<
   RegionView,
-  keyof RegionDescriptor | "quietSinceMs" | "steadySinceMs" | "splitVersion"
+  keyof RegionDescriptor | "quietSinceMs" | "steadySinceMs" | "pendingSinceMs" | "splitVersion"
 >;
 
 /** What is known of a region before its first report. */
@@ -246,6 +255,8 @@ export class RegionMap implements RegionsView {
     else if (region.mergingWith !== 0) this.#merging.delete(regionId);
     if (region.quietSinceMs < 0 || hasLoad(fields)) region.quietSinceMs = fields.reportedAtMs;
     if (region.steadySinceMs < 0 || region.term !== fields.term) region.steadySinceMs = fields.reportedAtMs;
+    if (fields.pendingPeerIds.length > 0 || region.pendingPeerIds.length > 0)
+      region.pendingSinceMs = fields.pendingPeerIds.map((id) => pendingSince(region, id) ?? fields.reportedAtMs);
     if (region.leaderStoreId !== fields.leaderStoreId || regionScore(region) !== regionScore(fields)) {
       this.#unindex(region);
       Object.assign(region, fields);
@@ -336,6 +347,6 @@ export class RegionMap implements RegionsView {
 }
 
 function newRecord({ regionId, startKey, endKey, confVer, version, peers }: RegionDescriptor): RegionRecord {
-  const past = { quietSinceMs: -1, steadySinceMs: -1, splitVersion: version };
+  const past = { quietSinceMs: -1, steadySinceMs: -1, pendingSinceMs: NONE_PENDING, splitVersion: version };
   return { regionId, startKey, endKey, confVer, version, peers, ...UNREPORTED, ...past };
 }

@@ -32,6 +32,8 @@ export interface RegionView extends RegionDescriptor {
   readonly downPeerIds: readonly number[];
   /** Peers that lack a snapshot or lag far behind. */
   readonly pendingPeerIds: readonly number[];
+  /** For each of `pendingPeerIds`, in the same order: monotonic ms since which every report has named it. */
+  readonly pendingSinceMs: readonly number[];
   /** Peers within a small lag of the leader. */
   readonly caughtUpPeerIds: readonly number[];
   /** Bytes and keys, estimated by the leader. */
@@ -101,6 +103,11 @@ export function peerOnStore(region: RegionDescriptor, storeId: number): RegionPe
 
 export function peerById(region: RegionDescriptor, peerId: number): RegionPeer | undefined {
   return region.peers.find((peer) => peer.peerId === peerId);
+}
+
+/** Monotonic ms since which the peer is pending; undefined if it is not. */
+export function pendingSince(region: RegionView, peerId: number): number | undefined {
+  return region.pendingSinceMs[region.pendingPeerIds.indexOf(peerId)];
 }
 
 export function isJoint(region: RegionDescriptor): boolean {

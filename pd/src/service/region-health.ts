@@ -8,13 +8,16 @@ import {
   type StoreStats,
 } from "@rhea/proto";
 import {
+  isVoter,
   isolationProblem,
+  pendingSince,
   pinnedLearners,
   surplusLearners,
   storeHealth,
   votersOf,
   wantedLearners,
   type ClusterView,
+  type RegionPeer,
   type RegionView,
 } from "../cluster/index.js";
 import { withStoreNames } from "./store-names.js";
@@ -24,6 +27,9 @@ const NEVER_MS = 2 ** 32;
 
 /** After an election or a split, a leader reports its followers as pending until they have answered its probe. */
 const NEW_LEADER_MS = 5_000;
+
+/** A leader also probes a voter after one lost message or a short pause, which says nothing about its data. */
+const BRIEF_PROBE_MS = 5_000;
 
 /** Counts peers that are down, pending or missing. */
 export function regionHealth(region: RegionView, view: ClusterView, nowMs: number): RegionHealthInit {
@@ -62,12 +68,18 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
 /** Surplus peers, as of a move, make no difference, whether they are healthy or not. */
 function hasWantedPeers(region: RegionView, downPeerIds: number[], view: ClusterView, nowMs: number): boolean {
   if (region.reportedAtMs < 0) return false;
-  const pendingPeerIds = nowMs - region.steadySinceMs < NEW_LEADER_MS ? [] : region.pendingPeerIds;
-  const isHealthy = ({ peerId }: { peerId: number }) =>
-    !downPeerIds.includes(peerId) && !pendingPeerIds.includes(peerId);
+  const isHealthy = (peer: RegionPeer) => !downPeerIds.includes(peer.peerId) && !isBehind(region, peer, nowMs);
   const voters = votersOf(region).filter(isHealthy).length;
   const learners = region.peers.filter(isHealthy).length - voters;
   return voters >= view.settings.replicas && learners >= wantedLearners(region, view);
+}
+
+function isBehind(region: RegionView, peer: RegionPeer, nowMs: number): boolean {
+  const sinceMs = pendingSince(region, peer.peerId);
+  if (sinceMs === undefined) return false;
+  if (nowMs - region.steadySinceMs < NEW_LEADER_MS) return false;
+  // A voter has caught up before its promotion, but a learner may never have had the data.
+  return !isVoter(peer) || nowMs - sinceMs >= BRIEF_PROBE_MS;
 }
 
 /** Built lazily, so that it adds no cost to heartbeats. */

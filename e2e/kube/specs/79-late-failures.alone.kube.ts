@@ -25,7 +25,7 @@ describe("a change that fails late", () => {
     const { seconds, result } = await timed(async () => {
       await demo.untilSays("Stalled", /is undone/, 180_000);
       await until("no pod has the change", async () => !(await demo.pods()).some(isChanged), 120_000);
-      return demo.untilSays("Ready", /^3 of 3 stores serving; \d+ regions, 0 under-replicated/, 180_000);
+      return demo.untilSays("Ready", /^3 of 3 stores serving;.* \d+ regions, 0 under-replicated/, 180_000);
     });
     const { message = "" } = conditionOf(result, "Stalled") ?? {};
     note(what, `${seconds} s: ${message}`);

@@ -43,7 +43,7 @@ describe("a bad change", () => {
       (cluster) =>
         cause.test(conditionOf(cluster, "Stalled")?.message ?? "") &&
         conditionOf(cluster, "Stalled")?.reason === "RolloutFailed" &&
-        /^3 of 3 stores serving; 3 of 3 PD .* 0 under-replicated/.test(conditionOf(cluster, "Ready")?.message ?? ""),
+        /^3 of 3 stores serving;.* 3 of 3 PD .* 0 under-replicated/.test(conditionOf(cluster, "Ready")?.message ?? ""),
       120_000,
     );
 

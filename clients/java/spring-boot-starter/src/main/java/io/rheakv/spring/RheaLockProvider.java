@@ -29,10 +29,13 @@ import org.apache.commons.logging.LogFactory;
  * <p>The client's own locks do not fit: they renew themselves and end with a release, whereas ShedLock's last for a
  * fixed time, even after their process has exited.
  */
-public final class RheaLockProvider implements ExtensibleLockProvider {
+public final class RheaLockProvider implements ExtensibleLockProvider, AutoCloseable {
     private static final Log LOG = LogFactory.getLog(RheaLockProvider.class);
+    private static final Duration CLOSE_LIMIT = Duration.ofSeconds(5);
 
     private final RheaClient client;
+    /** The locks that are being taken, held or released. */
+    private final InFlight locks = new InFlight();
 
     public RheaLockProvider(RheaClient client) {
         this.client = client;
@@ -40,6 +43,30 @@ public final class RheaLockProvider implements ExtensibleLockProvider {
 
     @Override
     public Optional<SimpleLock> lock(LockConfiguration configuration) {
+        if (!locks.tryAdd()) {
+            return Optional.empty();
+        }
+        Optional<SimpleLock> lock = Optional.empty();
+        try {
+            lock = take(configuration);
+            return lock;
+        } finally {
+            if (lock.isEmpty()) {
+                locks.remove();
+            }
+        }
+    }
+
+    /**
+     * Grants no more locks, and waits up to 5 s for the release of the others. Spring calls it before it closes the
+     * client, which would otherwise leave the lock of a job that starts during a shutdown for {@code lockAtMostFor}.
+     */
+    @Override
+    public void close() {
+        locks.closeAndAwait(CLOSE_LIMIT);
+    }
+
+    private Optional<SimpleLock> take(LockConfiguration configuration) {
         long began = System.nanoTime();
         try {
             JobLock lock = acquire(configuration.getName(), configuration.getLockAtMostFor());
@@ -134,6 +161,7 @@ public final class RheaLockProvider implements ExtensibleLockProvider {
                     ? new Txn().put(lock.key, "was " + lock.value, Expiry.after(left))
                     : new Txn().delete(lock.key);
             release(lock.name, () -> client.commit(txn.check(lock.check())));
+            locks.remove();
         }
 
         @Override
@@ -151,6 +179,7 @@ public final class RheaLockProvider implements ExtensibleLockProvider {
                 throw new LockException("cannot extend lock \"" + lock.name + "\": " + e.getMessage(), e);
             }
             lock.leave(); // ShedLock refuses to unlock after this.
+            locks.remove();
             return Optional.empty();
         }
     }

@@ -166,6 +166,22 @@ abstract class LockCases {
         assertThat(cluster.client().get(name + ".shedlock")).isEmpty();
     }
 
+    @Test
+    void releasesItsLocksBeforeItClosesAndGrantsNoMore(EphemeralCluster cluster) {
+        RheaClient pod = builder(cluster).build();
+        var provider = new RheaLockProvider(pod);
+        SimpleLock lock = provider.lock(lasting(HOUR, ZERO)).orElseThrow();
+        Thread shutdown = Thread.ofPlatform().start(() -> {
+            provider.close();
+            pod.close();
+        });
+        await().until(() -> shutdown.getState() == Thread.State.TIMED_WAITING);
+        lock.unlock();
+        assertThat(provider.lock(lasting(HOUR, ZERO))).isEmpty();
+        await().until(() -> !shutdown.isAlive());
+        assertThat(cluster.client().get(name + ".shedlock")).isEmpty();
+    }
+
     private static RheaClient.Builder builder(EphemeralCluster cluster) {
         return RheaClient.builder().environment(cluster.variables());
     }

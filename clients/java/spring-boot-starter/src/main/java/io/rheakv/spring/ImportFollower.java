@@ -126,8 +126,11 @@ final class ImportFollower implements SmartLifecycle, CacheListener {
             rejection = null;
             return changed;
         } catch (InvalidConfigurationException e) {
-            rejection = "a change was rejected: " + e.getMessage();
-            LOG.error("Keeping the last valid configuration, because " + rejection);
+            String reason = "a change was rejected: " + e.getMessage();
+            if (!reason.equals(rejection)) {
+                LOG.error("Keeping the last valid configuration, because " + reason);
+            }
+            rejection = reason;
             return Set.of();
         }
     }

@@ -9,13 +9,13 @@ import io.rheakv.client.Txn;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
-import java.util.stream.IntStream;
 import org.springframework.core.env.ConfigurableEnvironment;
 import org.springframework.core.env.MapPropertySource;
 
@@ -25,6 +25,8 @@ final class ImportSource extends MapPropertySource {
     private static final Pattern TOO_LATE = Pattern.compile("spring\\.(config|profiles)\\..*");
 
     private static final Pattern ONE_LINE = Pattern.compile("([^\r\n]*)\r?\n");
+
+    private static final int ROUNDS = 10;
 
     private final Import location;
 
@@ -53,18 +55,27 @@ final class ImportSource extends MapPropertySource {
                 .toList();
     }
 
-    /** Reads all imports as they were at one instant, since a transaction can write to several. */
+    /**
+     * Reads all imports as they were at one instant, since a transaction can write to several. Only the import that is
+     * read last may change meanwhile, so each gets that turn.
+     *
+     * @throws InvalidConfigurationException also if several imports keep changing
+     */
     static List<ImportSource> read(RheaClient client, List<Import> imports) {
-        while (true) {
-            List<CheckedList> lists = imports.stream()
+        var order = new ArrayList<>(imports);
+        for (int attempt = 0; attempt < ROUNDS * imports.size(); attempt++) {
+            List<CheckedList> lists = order.stream()
                     .map(each -> client.listForTxn(Range.prefix(each.prefix)))
                     .toList();
             if (areUnchanged(client, lists.subList(0, lists.size() - 1))) {
-                return IntStream.range(0, lists.size())
-                        .mapToObj(at -> of(imports.get(at), lists.get(at).entries()))
+                return imports.stream()
+                        .map(each -> of(each, lists.get(order.indexOf(each)).entries()))
                         .toList();
             }
+            Collections.rotate(order, 1);
         }
+        throw new InvalidConfigurationException(
+                imports + " change too often to be read at one instant: keep the keys that change in one import");
     }
 
     private static boolean areUnchanged(RheaClient client, List<CheckedList> lists) {

@@ -27,6 +27,9 @@ final class InvalidConfigurationException extends FailureAnalyzedException {
 
     private static String describe(BindException failure) {
         Throwable root = NestedExceptionUtils.getMostSpecificCause(failure);
+        if (root instanceof InvalidConfigurationException own) {
+            return String.valueOf(own.getMessage());
+        }
         if (root instanceof BindValidationException invalid) {
             return invalid.getValidationErrors().getAllErrors().stream()
                     .map(InvalidConfigurationException::describe)

@@ -9,6 +9,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.springframework.boot.context.properties.ConfigurationPropertiesBindException;
+import org.springframework.boot.context.properties.ConfigurationPropertiesBindHandlerAdvisor;
 import org.springframework.boot.context.properties.ConfigurationPropertiesBindingPostProcessor;
 import org.springframework.boot.context.properties.ConstructorBound;
 import org.springframework.boot.context.properties.bind.BindException;
@@ -63,7 +64,7 @@ final class LiveConfiguration {
 
     /**
      * Binds in a temporary context that has the candidate's properties and the application's beans.
-     * Spring Boot thus converts and validates exactly as it does for any other properties bean.
+     * Spring Boot thus converts and validates as it does for any other properties bean.
      */
     private Map<Class<?>, Object> bind(Set<Class<?>> types, List<ImportSource> replacements) {
         var candidate = new MutablePropertySources();
@@ -80,6 +81,7 @@ final class LiveConfiguration {
             var beans = binding.getBeanFactory();
             beans.setParentBeanFactory(context.getBeanFactory());
             beans.setConversionService(context.getBeanFactory().getConversionService());
+            binding.registerBean(ConfigurationPropertiesBindHandlerAdvisor.class, () -> RequiredNumbers::new);
             ConfigurationPropertiesBindingPostProcessor.register(binding);
             binding.refresh();
             var bound = new HashMap<Class<?>, Object>();

@@ -32,6 +32,7 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.ConfigurationPropertiesBinding;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.context.properties.bind.DefaultValue;
 import org.springframework.boot.health.contributor.Health;
 import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.boot.test.system.CapturedOutput;
@@ -51,8 +52,8 @@ abstract class ConfigurationCases {
     @Validated
     @ConfigurationProperties(prefix = "plan", ignoreUnknownFields = false)
     record Plan(
-            @PositiveOrZero int net,
-            int gross,
+            @DefaultValue("0") @PositiveOrZero int net,
+            @DefaultValue("0") int gross,
             @Nullable String note,
             @Nullable Tag tag) {
         Plan {
@@ -63,7 +64,7 @@ abstract class ConfigurationCases {
     }
 
     @ConfigurationProperties("pool")
-    record Pool(int size) {}
+    record Pool(int size, boolean fair) {}
 
     @ImportAutoConfiguration(RheaAutoConfiguration.class)
     @EnableConfigurationProperties(Pool.class)
@@ -164,16 +165,41 @@ abstract class ConfigurationCases {
                 "rhea.client.credentials-dir=" + cluster.credentialsDir().resolveSibling("reader.billing"));
     }
 
+    /** Reads the imports a/ and b/, while these keys are written before each request. */
+    private List<String> readWhileWriting(String... pairs) {
+        Interceptor writer = _ -> {
+            set(pairs);
+            return _ -> {};
+        };
+        var imports = List.of(new Import(prefix + "a/", true), new Import(prefix + "b/", true));
+        try (var client = RheaClient.builder()
+                .credentialsDir(cluster.credentialsDir())
+                .interceptor(writer)
+                .build()) {
+            return ImportSource.read(client, imports).stream()
+                    .map(source -> source.getSource().toString())
+                    .toList();
+        }
+    }
+
+    @Test
+    void readsBesideOneImportThatKeepsChangingAndNamesSeveral() {
+        set("a/x", "1", "b/y", "2");
+        assertThat(readWhileWriting("a/x", "3")).containsExactly("{x=3}", "{y=2}");
+        assertThat(readWhileWriting("b/y", "4")).containsExactly("{x=3}", "{y=4}");
+        assertThatThrownBy(() -> readWhileWriting("a/x", "5", "b/y", "6")).hasMessageContaining("change too often");
+    }
+
     @Test
     void bindsAsSpringBootDoes() {
         set("a/plan.net", "1", "a/plan.gross", "${plan.net}0", "a/plan.tag", "\uFEFFnew\r\n");
-        set("b/plan.net", "2", "b/plan.note", "two\nlines\n");
+        set("b/plan.net", "2", "b/plan.note", "two\n\\${lines:x}\n");
         try (var context = start(imported + "a/,rhea:" + prefix + "b/")) {
             Live<Plan> plan = context.getBean(App.class).plan;
-            assertThat(plan.get()).isEqualTo(new Plan(2, 20, "two\nlines\n", new Tag("NEW")));
+            assertThat(plan.get()).isEqualTo(new Plan(2, 20, "two\n${lines:x}\n", new Tag("NEW")));
             cluster.client().delete(prefix + "b/plan.net");
-            await().untilAsserted(
-                            () -> assertThat(plan.get()).isEqualTo(new Plan(1, 10, "two\nlines\n", new Tag("NEW"))));
+            await().untilAsserted(() ->
+                    assertThat(plan.get()).isEqualTo(new Plan(1, 10, "two\n${lines:x}\n", new Tag("NEW"))));
         }
     }
 
@@ -209,6 +235,21 @@ abstract class ConfigurationCases {
             await().until(() -> plan.get().net() == 5);
         }
         assertThat(output).contains("Keeping the last valid").doesNotContain(SECRET, "-424242");
+    }
+
+    @Test
+    void bindsNoZeroForAMissingNumber(RheaClient rhea) {
+        set("plan.net", "1");
+        try (var context = start(imported)) {
+            var configuration = context.getBean(LiveConfiguration.class);
+            assertThatThrownBy(() -> configuration.live(Pool.class)).hasMessageContaining("pool.size is not set");
+            set("pool.size", "3");
+            await().until(() -> context.getEnvironment().containsProperty("pool.size"));
+            Live<Pool> pool = configuration.live(Pool.class);
+            rhea.delete(prefix + "pool.size");
+            awaitHealth(context, "STALE", "pool.size is not set");
+            assertThat(pool.get()).isEqualTo(new Pool(3, false));
+        }
     }
 
     @Test

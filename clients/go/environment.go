@@ -73,8 +73,11 @@ func gatewaysInVariable() (urls []string, err error) {
 
 func checkEndpoints(source string, endpoints []string, needsTLS bool) (urls []string, err error) {
 	for _, endpoint := range endpoints {
+		if strings.Contains(endpoint, "@") {
+			return nil, invalid("%s: an endpoint must not have a user name or password", source)
+		}
 		u, err := url.Parse(endpoint)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(endpoint, "?#@,") {
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(endpoint, "?#,") {
 			return nil, invalid("%s: endpoint %q is not a URL such as https://demo-gateway.rhea.svc", source, endpoint)
 		}
 		if u.Scheme == "http" && needsTLS {

@@ -121,6 +121,7 @@ export const CREDENTIAL_SCENARIOS: Scenarios = {
     writeFileSync(join(folder, "token"), "secret");
     for (const [urls, directory, message] of [
       [["127.0.0.1:7480"], "", /is not a URL/],
+      [["http://ada:hunter2@127.0.0.1:7480"], "", /^(?![^]*hunter2)[^]*user name or password/],
       [[], "", /give the URL of a gateway/],
       [[proxy.url], folder, /credentials are not sent/],
       [[proxy.url.replace("http", "https")], join(folder, "none"), /has no ca\.crt/],

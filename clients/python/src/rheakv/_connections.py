@@ -24,8 +24,10 @@ WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 class Endpoint:
     def __init__(self, text: str) -> None:
+        if "@" in text:
+            raise ValueError("an endpoint must not have a user name or password")
         url = urlsplit(text)
-        if url.scheme not in ("http", "https") or not url.hostname or url.port == 0 or set("?#@, ") & set(text):
+        if url.scheme not in ("http", "https") or not url.hostname or url.port == 0 or set("?#, ") & set(text):
             raise ValueError(f"endpoint {text!r} is not a URL such as https://demo-gateway.rhea.svc")
         self.url, self.path, self.is_tls = text.rstrip("/"), url.path.rstrip("/"), url.scheme == "https"
         self.host, self.port = url.hostname.encode("idna"), url.port or (443 if self.is_tls else 80)

@@ -63,7 +63,8 @@ final class Failure implements Outcome, Cloneable, Serializable {
 
     static Failure ofConnection(String host, Throwable error, boolean maybeSent) {
         Throwable cause = error instanceof CompletionException ? requireNonNullElse(error.getCause(), error) : error;
-        var failure = unavailable(host + ": " + cause, maybeSent);
+        // The JDK quotes what it cannot parse, such as the HTTP/2 frames from PD's port.
+        var failure = unavailable(host + ": " + cause.toString().replaceAll("\\p{Cntrl}", "?"), maybeSent);
         failure.cause = cause;
         failure.isTimeout = cause instanceof HttpConnectTimeoutException;
         for (Throwable each = cause; each != null; each = each.getCause()) {

@@ -116,6 +116,9 @@ record Settings(
 
     private static List<String> checked(String source, List<String> endpoints, boolean needsTls) {
         for (String endpoint : endpoints) {
+            if (endpoint.contains("@")) {
+                throw Failure.invalid(source + ": an endpoint must not have a user name or password");
+            }
             if (!isUrl(endpoint)) {
                 throw Failure.invalid(
                         source + ": endpoint \"" + endpoint + "\" is not a URL such as https://demo-gateway.rhea.svc");
@@ -130,7 +133,7 @@ record Settings(
     private static boolean isUrl(String endpoint) {
         try {
             var url = new URI(endpoint);
-            return endpoint.matches("https?://[^?#@,]+") && url.getHost() != null && url.getPort() <= 65_535;
+            return endpoint.matches("https?://[^?#,]+") && url.getHost() != null && url.getPort() <= 65_535;
         } catch (URISyntaxException _) {
             return false;
         }

@@ -204,10 +204,6 @@ func TestAListEndsAtItsLimitAcrossPages(t *testing.T) {
 	for _, limit := range []int{1, 1000, 1001, 5000} {
 		s.equal(list(Limit(limit)), names[:min(limit, len(names))])
 	}
-	// A replica may lag for a moment.
-	for attempt := 0; !slices.Equal(list(Limit(1001), Stale()), names[:1001]); attempt++ {
-		s.equal(attempt < 1000, true)
-	}
 	for _, err := range s.direct.List(t.Context(), Prefix(s.prefix), Limit(0)) {
 		s.equal(asError(err).Code, "INVALID_ARGUMENT")
 	}

@@ -3,10 +3,8 @@ package rhea
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 )
@@ -40,21 +38,5 @@ func TestALockIsNotRetriedUnderALostLease(t *testing.T) {
 	}
 	if _, err := kv.Lock(ctx, "l", time.Second); !errors.Is(err, ErrLeaseLost) {
 		t.Errorf("Lock: %v", err)
-	}
-}
-
-func TestKeepAliveDoesNotDenyItsWriteIfTheFirstRenewalFails(t *testing.T) {
-	const ttl = 100 * time.Millisecond
-	kv := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); strings.HasPrefix(string(body), "PUT /v1/kv/") {
-			<-time.After(ttl) // a response this late makes the client renew first
-			w.Header().Set("Content-Type", batchType)
-			io.WriteString(w, "0 204 0 etag:\"v\"\n")
-			return
-		}
-		http.Error(w, `{"code":"PERMISSION_DENIED","status":403}`, http.StatusForbidden)
-	})
-	if _, err := kv.KeepAlive(t.Context(), "k", []byte{}, ttl); !errors.Is(err, ErrOutcomeUnknown) {
-		t.Errorf("KeepAlive: %v", err)
 	}
 }

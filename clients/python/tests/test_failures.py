@@ -5,9 +5,7 @@ import threading
 import unittest
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from rheakv import Client, OutcomeUnknownError, RheaError
-
-TTL = 0.1
+from rheakv import Client, RheaError
 
 
 def problem(status, code):
@@ -24,19 +22,7 @@ class Gateway(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body.encode())
 
-    def do_POST(self):
-        batch = self.rfile.read(int(self.headers["Content-Length"]))
-        if batch.startswith(b"POST /v1/sequences"):  # as a gateway of 0.4.0 answers any batch
-            self.respond(404, problem(404, "UNKNOWN_PATH"), ("Content-Type", "application/problem+json"))
-        elif batch.startswith(b"PUT"):
-            threading.Event().wait(TTL)  # a response this late makes the client renew first
-            self.respond(200, '0 204 0 etag:"v1-1"\n', ("Content-Type", "application/vnd.rhea.batch"))
-        else:
-            self.respond(403, DENIED, ("Content-Type", "application/problem+json"))
-
     def do_GET(self):
-        if self.path.startswith("/v1/kv/"):
-            return self.respond(200, "", ("ETag", 'W/"v1-br-gzip"'))
         position = "later" if "Last-Event-ID" in self.headers else "first"
         events = f"event: progress\ndata: {{}}\nid: {position}\n\nevent: problem\ndata: {DENIED}\n\n"
         return self.respond(200, events, ("Content-Type", "text/event-stream"))
@@ -51,17 +37,6 @@ class FailureTest(unittest.TestCase):
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         self.addCleanup(server.shutdown)
         self.kv = self.enterContext(Client(f"http://127.0.0.1:{server.server_port}"))
-
-    def test_keep_alive_does_not_deny_its_write_if_the_first_renewal_fails(self):
-        with self.assertRaises(OutcomeUnknownError), self.kv.keep_alive("k", "v", ttl=TTL):
-            self.fail("it is held")
-
-    def test_says_to_upgrade_a_gateway_that_takes_no_batches(self):
-        with self.assertRaisesRegex(RheaError, "VERSION_UNSUPPORTED: .* upgrade the cluster first"):
-            self.kv.sequence("k")
-
-    def test_finds_the_version_in_an_etag_that_a_proxy_has_changed(self):
-        self.assertEqual(self.kv.get("k").version, "v1-br")
 
     def test_a_failed_watch_has_the_position_of_its_last_progress(self):
         watch = self.kv.watch("k")

@@ -1,4 +1,4 @@
-"""Stale reads, limits, caches, outages and tracing."""
+"""Limits, caches, outages and tracing."""
 
 import asyncio
 from contextlib import contextmanager
@@ -12,17 +12,13 @@ from rheakv import AsyncClient, Client, ConditionFailedError, Entry, RheaError
 
 
 class ReadTest(Case):
-    def test_reads_stale_values_and_lists_up_to_a_limit(self):
+    def test_lists_up_to_a_limit(self):
         keys = [f"{self.key}/{number}" for number in range(1000, 2200)]
         for at in range(0, len(keys), 100):
             self.kv.transaction(puts=dict.fromkeys(keys[at : at + 100], "v"))
         for limit in (1, 1001, 5000):
             self.assertEqual([entry.key for entry in self.kv.list(self.key, limit=limit)], keys[:limit])
         self.assertRaises(ValueError, list, self.kv.list(self.key, limit=0))
-        with Client(self.link.url) as kv:
-            entry = until(lambda: kv.get(keys[0], stale=True))
-            until(lambda: list(kv.list(self.key, stale=True, limit=1)) == [entry])
-        self.assertEqual(self.link.count(b"stale=true"), self.link.count(b"HTTP/1.1"))
 
     def test_refuses_a_time_without_a_zone(self):
         naive = datetime.fromisoformat("2027-01-05T14:00:00")

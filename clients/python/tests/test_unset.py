@@ -97,8 +97,3 @@ class UnsetTest(Case):
         self.kv.put(absent, "", if_version=None)
         self.assertRaises(ConditionFailedError, self.kv.put, absent, "", if_version=None)
         self.assertRaises(ConditionFailedError, self.kv.delete, absent, if_version=None)
-
-    def test_a_sequence_that_has_run_out_is_an_error(self):
-        self.kv.sequence(self.key, 2**53 - 3)
-        with self.assertRaisesRegex(RheaError, "^SEQUENCE_EXHAUSTED"):
-            self.kv.sequence(self.key, 3)

@@ -47,6 +47,7 @@ type command struct {
 	At                                               time.Time
 	KeepTTL                                          *bool
 	Absent, Reverse, KeysOnly, Previous, List, Saved bool
+	Stale                                            bool
 	Checks, Puts                                     []command
 	Gets, Deletes                                    []latin1
 }
@@ -61,6 +62,7 @@ var (
 	cancels sync.Map
 	lease   *rhea.Lease
 	cache   *rhea.Cache
+	watched *rhea.Watch
 	saved   rhea.Check // of the last lock or listForTxn
 )
 
@@ -163,7 +165,11 @@ func run(ctx context.Context, c command) (result any, err error) {
 	key := string(c.Key)
 	switch c.Op {
 	case "get":
-		found, err := kv.Get(ctx, key)
+		get := kv.Get
+		if c.Stale {
+			get = kv.GetStale
+		}
+		found, err := get(ctx, key)
 		if errors.Is(err, rhea.ErrNotFound) {
 			return nil, nil
 		}
@@ -206,6 +212,8 @@ func run(ctx context.Context, c command) (result any, err error) {
 		err = hold(ctx, c)
 	case "held":
 		locked(func() { result = lease.Err() == nil })
+	case "isWatchStale":
+		locked(func() { result = watched.Stale() })
 	case "cached":
 		if locked(func() {
 			if cache == nil {
@@ -282,6 +290,9 @@ func list(ctx context.Context, c command) (any, error) {
 	}
 	if c.KeysOnly {
 		options = append(options, rhea.KeysOnly())
+	}
+	if c.Stale {
+		options = append(options, rhea.Stale())
 	}
 	if c.Limit > 0 {
 		options = append(options, rhea.Limit(c.Limit))
@@ -361,6 +372,7 @@ func watch(ctx context.Context, c command) (err error) {
 	if err != nil {
 		return err
 	}
+	locked(func() { watched = w })
 	emit(object{"id": c.ID, "event": object{"entries": entries(listed), "changes": []object{}, "position": w.Position()}})
 	for batch, err := range w.Changes(ctx) {
 		if err != nil {

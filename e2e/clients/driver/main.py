@@ -29,6 +29,7 @@ KINDS = {
 }
 output = threading.Lock()
 state = {}
+QUERIES = {"held": lambda: state["lease"].held, "isWatchStale": lambda: state["watch"].is_stale}
 
 
 def parse(line):
@@ -104,7 +105,7 @@ def call(kv, c):
     key, prefix = c.get("key"), c.get("prefix", "")
     given = options(c, timeout="timeout", ttl="ttl", keep_ttl="keepTtl", if_version="version", if_absent="absent")
     given |= options(c, reverse="reverse", keys_only="keysOnly", previous="previous", position="position")
-    given |= options(c, start="start", end="end", limit="limit")
+    given |= options(c, start="start", end="end", limit="limit", stale="stale")
     given |= options(c, holder="holder", wait="wait", gets="gets", deletes="deletes")
     puts = [Put(put["key"], put["value"], **options(put, ttl="ttl", keep_ttl="keepTtl")) for put in c.get("puts", [])]
     return {
@@ -131,6 +132,7 @@ def call(kv, c):
 
 def watching(c, started):
     entries, watch = started if "list" in c else ([], started)
+    state["watch"] = watch
     emit(c, event={"entries": entries, "changes": [], "position": watch.position})
     return watch
 
@@ -152,7 +154,7 @@ def run_blocking(kv, c):
                 state["cache"] = kv.cache(c["prefix"])
             succeed(c, cached())
             return
-        result = state["lease"].held if c["op"] == "held" else call(kv, c)
+        result = QUERIES[c["op"]]() if c["op"] in QUERIES else call(kv, c)
         if c["op"] == "watch":
             for changes in (watch := watching(c, result)):
                 emit(c, event={"changes": changes, "position": watch.position})
@@ -217,7 +219,7 @@ async def run_async(kv, c):
         elif c["op"] in ("list", "listAt"):
             succeed(c, [entry async for entry in call(kv, c)])
         else:
-            succeed(c, state["lease"].held if c["op"] == "held" else await call(kv, c))
+            succeed(c, QUERIES[c["op"]]() if c["op"] in QUERIES else await call(kv, c))
     except BaseException as error:
         fail(c, error)
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import type { Driver, Entry } from "../driver.js";
+import type { Driver, Entry, WatchEvent } from "../driver.js";
 import { eventually, type Scenarios } from "../scenario.js";
 import { problem } from "./retries.js";
+import { changesOf } from "./watches.js";
 
 async function cached(client: Driver, prefix: string): Promise<{ values: string; isStale: boolean }> {
   const { entries, isStale } = await client.call<{ entries: Entry[]; isStale: boolean }>("cached", { prefix });
@@ -18,6 +19,24 @@ export const CACHE_SCENARIOS: Scenarios = {
       assert.match(values, /^(\d),\1$/);
     }
     await eventually("it has the last", async () => (await cached(client, prefix)).values === "5,5");
+  },
+
+  async "says that a cache and a watch are stale in an outage, and catches up"({ client, proxy, kv, prefix, key }) {
+    await kv.put(key, "old");
+    const watch = client.start<WatchEvent>("watch", { key });
+    await watch.event(0);
+    const isIn = async (expected: string) => {
+      const { values, isStale } = await cached(client, prefix);
+      return [values, isStale, await client.call("isWatchStale")].join() === expected;
+    };
+    await eventually("both are current", () => isIn("old,false,false"));
+    proxy.plan([], problem("UNAVAILABLE"));
+    proxy.disconnect();
+    await kv.put(key, "new");
+    await eventually("both are stale", () => isIn("old,true,true"));
+    proxy.plan([]);
+    await eventually("both have recovered", () => isIn("new,false,false"));
+    assert.equal((await changesOf(watch, 1)).map(({ value }) => value).join(), "new");
   },
 
   async "lists a cache again after a compaction, and ends it when it is refused"({ client, proxy, kv, prefix, key }) {

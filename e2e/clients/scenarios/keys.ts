@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
 import type { Entry } from "../driver.js";
-import { LONG_MS, type Scenarios } from "../scenario.js";
+import { LONG_MS, eventually, type Scenarios } from "../scenario.js";
 
 export const KEY_SCENARIOS: Scenarios = {
   async "reads, writes and deletes any bytes"({ client, kv, prefix }) {
@@ -97,6 +98,20 @@ export const KEY_SCENARIOS: Scenarios = {
   async "takes numbers from a sequence"({ client, key }) {
     assert.equal(await client.call("sequence", { key, count: 10 }), 0);
     assert.equal(await client.call("sequence", { key, count: 1 }), 10);
+    await client.call("sequence", { key, count: Number.MAX_SAFE_INTEGER - 13 });
+    await assert.rejects(client.call("sequence", { key, count: 3 }), { code: "SEQUENCE_EXHAUSTED", isUnknown: false });
+  },
+
+  async "asks for a stale read only when it is told to"({ client, proxy, kv, prefix, key }) {
+    await kv.put(key, "v");
+    const entry = await client.call<Entry>("get", { key });
+    assert.deepEqual([await client.call("list", { prefix }), proxy.count(/stale=/)], [[entry], 0]);
+    const fresh = proxy.requests.length;
+    // A replica may lag for a moment.
+    const reads = () =>
+      Promise.all([client.call("get", { key, stale: true }), client.call("list", { prefix, stale: true })]);
+    await eventually("a replica has the key", async () => isDeepStrictEqual(await reads(), [entry, [entry]]));
+    assert.equal(proxy.count(/stale=true/), proxy.requests.length - fresh);
   },
 
   async "loses no update to a conflict"({ client, kv, key }) {

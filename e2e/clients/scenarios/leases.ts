@@ -59,6 +59,20 @@ export const LEASE_SCENARIOS: Scenarios = {
     assert.equal(new Set(sockets.slice(0, 4)).size, 4);
   },
 
+  async "waits longer for a renewal if the cluster is merely slow"({ client, proxy, key }) {
+    await client.start("lock", { key, ttlMs: 18_000 }).event(0);
+    const granted = performance.now();
+    proxy.plan([], { delayResponseMs: 1_300 }); // the first attempts of a renewal get 1 s
+    const isOver = async () => performance.now() - granted > 18_000 || !(await client.call("held"));
+    await eventually("its first lease has run out", isOver);
+    assert.equal(await client.call("held"), true);
+  },
+
+  async "does not deny the write of a live key whose first renewal fails"({ client, proxy, key }) {
+    proxy.plan([{ delayResponseMs: 100 }], problem("PERMISSION_DENIED")); // so late that it must renew first
+    await assert.rejects(client.call("keepAlive", { key, value: "v", ttlMs: 100 }), { isUnknown: true });
+  },
+
   async "claims a key that is absent, and deletes it on release"({ client, kv, key }) {
     const claim = { key, value: "v", ttlMs: LONG_MS, absent: true };
     const task = client.start("keepAlive", claim);

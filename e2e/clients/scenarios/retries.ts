@@ -123,6 +123,11 @@ export const RETRY_SCENARIOS: Scenarios = {
     }
   },
 
+  async "says to upgrade a cluster whose gateway takes no batches"({ client, proxy, key }) {
+    proxy.plan([], problem("UNKNOWN_PATH"));
+    await assert.rejects(client.call("sequence", { key, count: 1 }), { message: /upgrade the cluster/ });
+  },
+
   async "moves on from a gateway that is down or hangs, and stays with the next"({ connect, proxy, gatewayUrl, key }) {
     proxy.plan([], "hang");
     const client = connect([`http://${(await freeAddresses(1)).join()}`, proxy.url, gatewayUrl]);

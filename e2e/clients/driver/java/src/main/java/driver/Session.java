@@ -52,6 +52,7 @@ final class Session implements AutoCloseable {
     private @Nullable RheaClient client;
     private @Nullable Cache cache;
     private volatile @Nullable Lease lease;
+    private volatile @Nullable Watch watched;
     /** Of the last lock or listForTxn. */
     private volatile @Nullable Check saved;
 
@@ -106,7 +107,10 @@ final class Session implements AutoCloseable {
     private @Nullable Object run(RheaClient kv, Command command) {
         String key = command.key();
         return switch (command.text("op")) {
-            case "get" -> kv.get(key).map(Output::of).orElse(null);
+            case "get" ->
+                (command.flag("stale") ? kv.getStale(key) : kv.get(key))
+                        .map(Output::of)
+                        .orElse(null);
             case "getAt" -> kv.getAt(key, command.at()).map(Output::of).orElse(null);
             case "history" -> kv.history(key).stream().map(Output::of).toList();
             case "put" -> {
@@ -123,6 +127,7 @@ final class Session implements AutoCloseable {
             }
             case "txn" -> Output.of(kv.commit(transaction(command)));
             case "held" -> requireNonNull(lease).isHeld();
+            case "isWatchStale" -> requireNonNull(watched).isStale();
             case "cached" -> cached(kv, command);
             case "holder" -> kv.holder(key).map(Output::of).orElse(null);
             default -> {
@@ -172,6 +177,9 @@ final class Session implements AutoCloseable {
         var chosen = new ArrayList<ListOption>();
         if (command.flag("reverse")) {
             chosen.add(ListOption.reverse());
+        }
+        if (command.flag("stale")) {
+            chosen.add(ListOption.stale());
         }
         if (command.has("limit")) {
             chosen.add(ListOption.limit((int) command.number("limit")));
@@ -229,6 +237,7 @@ final class Session implements AutoCloseable {
                 ? kv.listAndWatch(command.range(), options)
                 : new WatchedList(List.of(), kv.watch(command.range(), options));
         try (Watch watch = listed.watch()) {
+            watched = watch;
             Object entries = Output.of(listed.entries().stream());
             emit(
                     command,

@@ -2,10 +2,17 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { output } from "../../e2e/harness/clients.js";
+import { SMALL_JVM, hasJavaTools } from "../../e2e/harness/java.js";
 import { inClone } from "../../e2e/harness/page.js";
 
 /** A JVM counts as warm once its compilers were busy for less than this part of a round. */
 const WARM_RATIO = 0.02;
+const OFFLINE_MAVEN = [
+  "mvn",
+  "--batch-mode",
+  "--offline",
+  `-Dmaven.repo.local=${process.env["MAVEN_DOWNLOADS"] ?? ""}`,
+];
 
 interface JavaRound {
   readonly perSec: number;
@@ -24,8 +31,10 @@ export interface JavaProgram extends Disposable {
 
 /** Builds it with Rhea's client from this checkout, and gives the path of its jar. */
 export async function buildJavaProgram(): Promise<string> {
-  const build = "mvn --batch-mode --quiet -Ptools -pl :rhea-bench -am -Dmaven.test.skip package".split(" ");
-  await output(build, inClone("clients/java"));
+  if (!hasJavaTools())
+    throw new Error("the Java jobs need Maven's downloads: run .ci/install java, and source .ci/env");
+  const goal = "--quiet -Ptools -pl :rhea-bench -am -Dmaven.test.skip package".split(" ");
+  await output([...OFFLINE_MAVEN, ...goal], inClone("clients/java"), { MAVEN_OPTS: SMALL_JVM.join(" ") });
   return inClone("bench/etcd/java/target/program.jar");
 }
 

@@ -19,6 +19,14 @@
         <artifactId>vertx-grpc</artifactId>
         <version>4.5.38</version>
       </dependency>
+      <!-- gRPC asks for Netty 4.2 and Vert.x for 4.1. Maven would mix their modules, and the first call would fail. -->
+      <dependency>
+        <groupId>io.netty</groupId>
+        <artifactId>netty-bom</artifactId>
+        <version>4.2.20.Final</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
     </dependencies>
   </dependencyManagement>
 

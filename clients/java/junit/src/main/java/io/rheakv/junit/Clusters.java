@@ -2,10 +2,12 @@ package io.rheakv.junit;
 
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import org.junit.jupiter.api.extension.ExtensionConfigurationException;
 import org.junit.platform.commons.support.AnnotationSupport;
 import org.junit.platform.commons.support.ModifierSupport;
 
@@ -15,16 +17,40 @@ import org.junit.platform.commons.support.ModifierSupport;
  */
 final class Clusters {
     private static final Map<Class<?>, EphemeralCluster> RUNNING = new ConcurrentHashMap<>();
+    /** The owner for each test class that JUnit is in. */
+    private static final Map<Class<?>, Class<?>> ENTERED = new ConcurrentHashMap<>();
 
     private Clusters() {}
 
-    /** Finds the test class itself or the nearest enclosing one with {@link EphemeralRhea}. */
+    /** Tells {@link #ownerOf} that JUnit is in this class, until the result is closed. */
+    static AutoCloseable enter(Class<?> testClass, Class<?> owner) {
+        ENTERED.put(testClass, owner);
+        return () -> ENTERED.remove(testClass);
+    }
+
+    /**
+     * Finds the test class itself or the nearest enclosing one with {@link EphemeralRhea}, for Spring, which knows only
+     * the class. A nested class that is inherited runs inside a subclass of the one that declares it.
+     */
     static Optional<Class<?>> ownerOf(Class<?> testClass) {
         if (AnnotationSupport.isAnnotated(testClass, EphemeralRhea.class)) {
             return Optional.of(testClass);
         }
         Class<?> enclosing = testClass.getEnclosingClass();
-        return enclosing == null || ModifierSupport.isStatic(testClass) ? Optional.empty() : ownerOf(enclosing);
+        if (enclosing == null || ModifierSupport.isStatic(testClass)) {
+            return Optional.empty();
+        }
+        var owners = new HashSet<Class<?>>();
+        ENTERED.forEach((entered, owner) -> {
+            if (enclosing.isAssignableFrom(entered)) {
+                owners.add(owner);
+            }
+        });
+        if (owners.size() > 1) {
+            throw new ExtensionConfigurationException("cannot tell Spring which cluster " + testClass.getName()
+                    + " has, because it is inherited within each of " + owners + ": run those one after the other");
+        }
+        return owners.stream().findAny().or(() -> ownerOf(enclosing));
     }
 
     /** Starts the owner's cluster unless it runs. */

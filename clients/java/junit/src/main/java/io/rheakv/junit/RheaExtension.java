@@ -19,6 +19,7 @@ final class RheaExtension implements BeforeAllCallback, ParameterResolver {
         Class<?> owner = ownerOf(context);
         // JUnit closes its store after all afterAll callbacks, and so after Spring's context.
         context.getStore(NAMESPACE).computeIfAbsent(owner, _ -> (AutoCloseable) () -> Clusters.stop(owner));
+        context.getStore(NAMESPACE).put(context.getUniqueId(), Clusters.enter(context.getRequiredTestClass(), owner));
         Clusters.of(owner);
     }
 

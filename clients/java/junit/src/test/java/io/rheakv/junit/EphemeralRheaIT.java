@@ -91,6 +91,19 @@ class EphemeralRheaIT {
     }
 
     @Test
+    void refusesToGuessBetweenTwoHeirsOfANestedTest() throws Exception {
+        class First extends Reader {}
+        class Second extends Reader {}
+        try (var _ = Clusters.enter(First.class, First.class)) {
+            try (var _ = Clusters.enter(Second.class, Second.class)) {
+                assertThatThrownBy(() -> Clusters.ownerOf(Reader.Inner.class))
+                        .hasMessageContainingAll("First", "Second");
+            }
+            assertThat(Clusters.ownerOf(Reader.Inner.class)).contains(First.class);
+        }
+    }
+
+    @Test
     void failsWithTheProgramsMessage() {
         assertThat(failuresOf(run(Misspelled.class)))
                 .singleElement()

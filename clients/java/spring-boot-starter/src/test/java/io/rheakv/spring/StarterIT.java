@@ -21,4 +21,7 @@ class StarterIT {
 
     @Nested
     class Locks extends LockCases {}
+
+    @Nested
+    class Inherited extends InheritedCases {}
 }

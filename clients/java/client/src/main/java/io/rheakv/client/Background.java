@@ -24,8 +24,9 @@ final class Background {
             .inheritInheritableThreadLocals(false)
             .factory();
     /** Only an outage with very many leases needs more threads than these, and then gets virtual ones. */
-    private static final Executor WORKERS = new ThreadPoolExecutor(
-            0, 128, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), THREADS, (task, _) -> startVirtual(task));
+    private static final Executor WORKERS = pool();
+    /** For requests outside batches. Any number of them may be waiting for locks, which must not use up the workers. */
+    static final Executor SENDERS = pool();
 
     private static final ScheduledThreadPoolExecutor TIMERS = new ScheduledThreadPoolExecutor(1, THREADS);
 
@@ -36,6 +37,11 @@ final class Background {
     }
 
     private Background() {}
+
+    private static Executor pool() {
+        return new ThreadPoolExecutor(
+                0, 128, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), THREADS, (task, _) -> startVirtual(task));
+    }
 
     static void run(Runnable task) {
         WORKERS.execute(task);

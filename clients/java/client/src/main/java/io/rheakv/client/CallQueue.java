@@ -67,9 +67,7 @@ final class CallQueue {
             }
         }
         var call = new Call(request);
-        if (enqueue(call)) {
-            send();
-        }
+        enqueue(call);
         // A backlog says nothing about the gateway, so the time in the queue does not count.
         for (long left = limit; left > 0; left = limit - sinceSent(call)) {
             Outcome outcome = Futures.await(call.outcome, Math.min(left, deadline.remaining()));
@@ -83,13 +81,9 @@ final class CallQueue {
         return abandon(call);
     }
 
-    private boolean isQuiet() {
-        return lastSize <= 1 && waiting.isEmpty() && inFlight < PROMPT_BATCHES && !isStarting;
-    }
-
     /** Counts a read as in flight, if no other call is likely to join it. As an ordinary request it is cheaper. */
     private synchronized boolean enterAlone() {
-        if (!isQuiet()) {
+        if (lastSize > 1 || !waiting.isEmpty() || inFlight >= PROMPT_BATCHES || isStarting) {
             return false;
         }
         inFlight++;
@@ -97,16 +91,9 @@ final class CallQueue {
         return true;
     }
 
-    /** Returns true if the caller must send the batch, which spares a lone call the switch to another thread. */
-    private synchronized boolean enqueue(Call call) {
-        boolean isAlone = isQuiet();
+    private synchronized void enqueue(Call call) {
         waiting.add(call);
-        if (isAlone) {
-            isStarting = true;
-            inFlight++;
-        }
         schedule();
-        return isAlone;
     }
 
     private synchronized void leave() {
@@ -185,7 +172,7 @@ final class CallQueue {
         var request = new Request(Route.BATCH, null);
         request.headers.put("content-type", BatchResults.CONTENT_TYPE);
         request.body = encode(batch.calls, sessions);
-        batch.start(connections, request);
+        batch.start(connections, request, Runnable::run);
     }
 
     /**

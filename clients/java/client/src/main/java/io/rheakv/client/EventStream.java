@@ -71,7 +71,7 @@ final class EventStream implements AutoCloseable {
         }
         var opened = new Connection();
         connection = opened;
-        opened.start(gateways.connections, request);
+        opened.start(gateways.connections, request, Background.SENDERS);
         return opened;
     }
 

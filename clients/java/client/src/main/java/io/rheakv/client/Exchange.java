@@ -11,8 +11,10 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
@@ -38,8 +40,7 @@ abstract class Exchange {
     private final String endpoint;
     private final AtomicReference<Body> body = new AtomicReference<>(Body.UNSENT);
     private final AtomicBoolean isOver = new AtomicBoolean();
-    private volatile boolean isDisconnected;
-    private volatile @Nullable Future<?> response;
+    private volatile @Nullable Future<?> sending;
     private volatile Flow.@Nullable Subscription subscription;
 
     Exchange(Settings settings, long turn) {
@@ -62,7 +63,12 @@ abstract class Exchange {
         return headers.firstValue("content-type").orElse("");
     }
 
-    final void start(Connections connections, Request request) {
+    /**
+     * Sends the request on a thread of {@code sender}, which it holds until the response's headers have arrived. That
+     * must not be the application's thread, because the JDK looks the host up for each request, and neither a timeout
+     * nor an interrupt ends a lookup.
+     */
+    final void start(Connections connections, Request request, Executor sender) {
         String target = request.target();
         try {
             var outgoing = HttpRequest.newBuilder(URI.create(endpoint + target)).header("user-agent", USER_AGENT);
@@ -70,20 +76,25 @@ abstract class Exchange {
             if (request.body.length > 0 || request.prepare != null) {
                 outgoing.method(request.route.method, new Publisher(request.body));
             }
+            var task = new FutureTask<>(() -> send(connections, outgoing), true);
+            sending = task;
+            if (!isOver.get()) { // or another thread has cancelled before there was a task
+                sender.execute(task);
+            }
+        } catch (RuntimeException e) {
+            fail(e);
+        }
+    }
+
+    /** Blocks, because {@code sendAsync} reports a failure through the common pool, which the application may occupy. */
+    private void send(Connections connections, HttpRequest.Builder outgoing) {
+        try {
             if (Settings.isSecure(endpoint)) {
                 logIn(outgoing);
             }
-            var started = connections.client().sendAsync(outgoing.build(), Subscriber::new);
-            response = started;
-            var _ = started.exceptionally(error -> {
-                fail(error);
-                return null;
-            });
-        } catch (IOException | RuntimeException e) {
+            connections.client().send(outgoing.build(), Subscriber::new);
+        } catch (IOException | InterruptedException | RuntimeException e) {
             fail(e);
-        }
-        if (isDisconnected) { // by another thread, before there was a response to cancel
-            disconnect();
         }
     }
 
@@ -123,10 +134,13 @@ abstract class Exchange {
     }
 
     private void disconnect() {
-        isDisconnected = true;
-        Future<?> started = response;
-        if (started != null) {
-            started.cancel(true);
+        Future<?> task = sending;
+        if (task != null) {
+            task.cancel(true);
+        }
+        Flow.Subscription receiving = subscription;
+        if (receiving != null) {
+            receiving.cancel();
         }
     }
 
@@ -169,7 +183,6 @@ abstract class Exchange {
 
     private final class Subscriber implements HttpResponse.BodySubscriber<Boolean> {
         private final HttpResponse.ResponseInfo info;
-        private final CompletableFuture<Boolean> ended = new CompletableFuture<>();
         /** Collects the body of a response that is no success. */
         private final @Nullable Buffer problem;
 
@@ -178,9 +191,10 @@ abstract class Exchange {
             problem = info.statusCode() / 100 == 2 && onHeaders(info.headers()) ? null : new Buffer();
         }
 
+        /** Is complete at once, so that a stream holds no thread. */
         @Override
         public CompletionStage<Boolean> getBody() {
-            return ended;
+            return CompletableFuture.completedFuture(true);
         }
 
         @Override
@@ -212,7 +226,6 @@ abstract class Exchange {
         @Override
         public void onError(Throwable error) {
             fail(error);
-            ended.completeExceptionally(error);
         }
 
         @Override
@@ -222,7 +235,6 @@ abstract class Exchange {
             } else if (!isOver.getAndSet(true)) {
                 onEnd();
             }
-            ended.complete(true);
         }
 
         private void refuse(Buffer received) {

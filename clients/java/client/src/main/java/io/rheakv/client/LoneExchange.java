@@ -26,7 +26,7 @@ final class LoneExchange extends Exchange {
 
     /** Waits until the deadline, or until the thread is interrupted. */
     Outcome run(Connections connections, Deadline deadline) {
-        start(connections, request);
+        start(connections, request, Background.SENDERS);
         Outcome result = Futures.await(outcome, deadline.remaining());
         return result != null ? result : unanswered(cancel());
     }

@@ -98,6 +98,17 @@ class RheaClientTest {
     }
 
     @Test
+    void aRenewalLeavesAnEndpointWhoseNameHangs() {
+        var endpoints = List.of("http://" + HungDns.HOST, requireNonNull(System.getenv("RHEA_URL")));
+        var gateways = new Gateways(Settings.of(builder().endpoints(endpoints)), null);
+        Request renewal = Request.forKey(Route.RENEW, key);
+        Condition.ifVersion(kv.put(key, "", Expiry.after(LONG))).applyTo(renewal);
+        renewal.parameter("ttlMs", LONG.toMillis());
+        gateways.call(renewal, Deadline.after(16 * Durations.SECOND));
+        gateways.close();
+    }
+
+    @Test
     void aTermIsInterruptedWhenItsLeadershipEnds() {
         var loss = assertThrows(
                 ClosedException.class,

@@ -179,7 +179,22 @@ final class Gateways {
     }
 
     Outcome attemptAlone(Request request, Deadline deadline) {
-        return new LoneExchange(settings, turn(), request).run(connections, deadline);
+        LoneExchange exchange = request.prefetched != null ? request.prefetched : startAlone(request);
+        request.prefetched = null;
+        return exchange.await(deadline);
+    }
+
+    /** Starts the first attempt of a read that the caller may or may not {@link #call} later. */
+    void prefetch(Request request, Deadline deadline) {
+        LoneExchange exchange = startAlone(request);
+        exchange.expireAfter(deadline.attemptLimit());
+        request.prefetched = exchange;
+    }
+
+    private LoneExchange startAlone(Request request) {
+        var exchange = new LoneExchange(settings, turn(), request.route);
+        exchange.start(connections, request, Background.SENDERS);
+        return exchange;
     }
 
     /** Ends a call with a failure that no retry would change. */

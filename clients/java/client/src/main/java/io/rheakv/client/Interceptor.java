@@ -3,8 +3,9 @@ package io.rheakv.client;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Is told of each request, for traces and metrics. An update makes two requests, and a list one for each page. Watches
- * are not reported. It never sees a value or a lock's handle, and its exceptions are logged.
+ * Is told of each request, for traces and metrics. An update makes two requests, and a list one for each page. The span
+ * of a page that was read ahead is only the wait for it. Watches are not reported. It never sees a value or a lock's
+ * handle, and its exceptions are logged.
  */
 @FunctionalInterface
 public interface Interceptor {

@@ -4,6 +4,7 @@ import java.net.http.HttpHeaders;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -14,19 +15,24 @@ final class LoneExchange extends Exchange {
 
     private final CompletableFuture<Outcome> outcome = new CompletableFuture<>();
     private final Buffer body = new Buffer();
-    private final Request request;
+    private final Route route;
     private Version version = Version.NONE;
     private long ttlMs;
     private String contentType = "";
 
-    LoneExchange(Settings settings, long turn, Request request) {
+    LoneExchange(Settings settings, long turn, Route route) {
         super(settings, turn);
-        this.request = request;
+        this.route = route;
+    }
+
+    /** Gives up after this time, also if nobody awaits the outcome. */
+    void expireAfter(long nanos) {
+        Future<?> timer = Background.runAfter(nanos, () -> outcome.complete(unanswered(cancel())));
+        var _ = outcome.thenRun(() -> timer.cancel(false));
     }
 
     /** Waits until the deadline, or until the thread is interrupted. */
-    Outcome run(Connections connections, Deadline deadline) {
-        start(connections, request, Background.SENDERS);
+    Outcome await(Deadline deadline) {
         Outcome result = Futures.await(outcome, deadline.remaining());
         return result != null ? result : unanswered(cancel());
     }
@@ -36,7 +42,7 @@ final class LoneExchange extends Exchange {
         contentType = contentType(headers);
         body.reserve(Math.clamp(headers.firstValueAsLong("content-length").orElse(0), 0, Response.MAX_BYTES));
         // A value of the past has no ETag.
-        if (request.route != Route.GET || headers.firstValue("rhea-at").isPresent()) {
+        if (route != Route.GET || headers.firstValue("rhea-at").isPresent()) {
             return true;
         }
         Matcher tag = ETAG.matcher(headers.firstValue("etag").orElse(""));

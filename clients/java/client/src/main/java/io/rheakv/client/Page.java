@@ -35,6 +35,11 @@ record Page(List<Entry> entries, Json json) {
         return new Page(entries, json);
     }
 
+    /** Is empty in the last page. */
+    String cursor() {
+        return json.text("cursor");
+    }
+
     /** Copies, so that an entry that the caller keeps does not keep its page. A value that was left out is empty. */
     private static Entry readEntry(byte[] body, ByteBuffer rest) {
         require(rest.remaining() >= ENTRY_HEADER_BYTES);

@@ -2,12 +2,11 @@ package io.rheakv.client;
 
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.Iterator;
 import java.util.Spliterators;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
-/** Reads a list page by page, when the caller asks for the next entry. */
+/** Reads a list page by page, and at most one page ahead of the caller. */
 final class Pages extends Spliterators.AbstractSpliterator<Entry> {
     // The first page has the gateway's default size, for a caller who stops early. Later ones are larger. A cursor
     // lasts a minute, so only a caller who took less than QUICK_PAGE for a page gets the largest.
@@ -19,7 +18,11 @@ final class Pages extends Spliterators.AbstractSpliterator<Entry> {
     private final Request request;
     private final Supplier<Deadline> deadlineOfPage;
     private Page page;
-    private Iterator<Entry> unread;
+    /** The index of the next entry in the page. */
+    private int position;
+    /** Whether the request has been changed to that for the next page. */
+    private boolean hasAdvanced;
+
     private long arrived;
 
     /** Reads the first page. */
@@ -34,35 +37,41 @@ final class Pages extends Spliterators.AbstractSpliterator<Entry> {
 
     private void read() {
         page = Page.of(gateways.call(request, deadlineOfPage.get()));
-        unread = page.entries().iterator();
+        position = 0;
+        hasAdvanced = false;
         arrived = System.nanoTime();
     }
 
-    /** Returns false after the last page. */
-    private boolean readNext() {
-        String cursor = page.json().text("cursor");
-        if (cursor.isEmpty()) {
-            return false;
+    /** Asks for the next page, if there is one, for a caller who takes this long for a page. */
+    private void prefetch(long nanosPerPage) {
+        hasAdvanced = true;
+        if (page.cursor().isEmpty()) {
+            return;
         }
-        request.query.put("cursor", cursor);
-        request.query.put(
-                "limit", System.nanoTime() - arrived < QUICK_PAGE ? LARGEST_PAGE_ENTRIES : LATER_PAGE_ENTRIES);
+        request.query.put("cursor", page.cursor());
+        request.query.put("limit", nanosPerPage < QUICK_PAGE ? LARGEST_PAGE_ENTRIES : LATER_PAGE_ENTRIES);
         request.query.computeIfPresent(
                 "remaining",
                 (_, count) -> Integer.toString(
                         Integer.parseInt(count) - page.entries().size()));
-        read();
-        return true;
+        gateways.prefetch(request, deadlineOfPage.get());
     }
 
     @Override
     public boolean tryAdvance(Consumer<? super Entry> action) {
-        while (!unread.hasNext()) {
-            if (!readNext()) {
+        // Half of the first page shows the caller's speed, and that it wants more than a few entries.
+        if (!hasAdvanced && position >= page.entries().size() / 2) {
+            prefetch(2 * (System.nanoTime() - arrived));
+        }
+        while (position == page.entries().size()) {
+            if (page.cursor().isEmpty()) {
                 return false;
             }
+            long took = System.nanoTime() - arrived;
+            read();
+            prefetch(took);
         }
-        action.accept(unread.next());
+        action.accept(page.entries().get(position++));
         return true;
     }
 

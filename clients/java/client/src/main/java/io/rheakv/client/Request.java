@@ -34,6 +34,9 @@ final class Request {
     Consumer<Failure> onRetry = _ -> {};
     /** No later than the attempt that was applied. */
     Moment sent = Moment.now();
+    /** The next attempt, if it has been started ahead of the call. */
+    @Nullable
+    LoneExchange prefetched;
     /** Whether any attempt may have been applied. */
     boolean isUnknown;
 

@@ -292,7 +292,7 @@ public final class RheaClient implements AutoCloseable {
 
     /**
      * Returns the entries of one instant in the order of their keys. It reads the first page at once, and further ones
-     * as the stream needs them, each within the timeout. The stream needs no closing. It throws a
+     * one page ahead of the stream, each within the timeout. The stream needs no closing. It throws a
      * {@link CompactedException} if the snapshot has expired, as it may when a page takes the caller over a minute.
      */
     public Stream<Entry> list(Range range, ListOption... options) {

@@ -6,7 +6,7 @@ import { connect } from "@rhea/client/env-node";
 import { launchGateway } from "../e2e/harness/gateway.js";
 import { interceptPackets, interceptSyncs } from "./cloud/faults.js";
 import { withGoProgram } from "./etcd/go-program.js";
-import { buildJavaProgram, startJavaProgram, type JavaProgram } from "./etcd/java-program.js";
+import { buildJavaProgram, startJavaProgram, type JavaProgram, type JavaRound } from "./etcd/java-program.js";
 import { withPythonProgram } from "./etcd/python-program.js";
 import { RHEA, etcdOf } from "./etcd/subjects.js";
 import { median, ratioOf } from "./kv/results.js";
@@ -93,14 +93,17 @@ async function compareFromJava(etcdEndpoints: string, gatewayUrl: string): Promi
   for (const name of jobsOf("java-")) {
     const job = name.slice("java-".length);
     const isWarm = [await etcd.warmUp(job, jvmWarmUpSeconds), await rhea.warmUp(job, jvmWarmUpSeconds)];
-    const [theirs, ours]: [number[], number[]] = [[], []];
-    const runner = (program: JavaProgram, cpuUs: number[]) => async () => {
-      const { perSec, cpuUsPerStep } = await program.run(job, seconds);
-      cpuUs.push(cpuUsPerStep);
-      return perSec;
+    const [theirs, ours]: [JavaRound[], JavaRound[]] = [[], []];
+    const runner = (program: JavaProgram, results: JavaRound[]) => async () => {
+      const result = await program.run(job, seconds);
+      results.push(result);
+      return result.perSec;
     };
+    const both = (figure: (round: JavaRound) => number, unit: string): string =>
+      `etcd ${number(median(theirs.map(figure)))} ${unit}, Rhea ${number(median(ours.map(figure)))} ${unit}`;
     await compare(name, job, runner(etcd, theirs), runner(rhea, ours));
-    say(`  the JVM's CPU time for a step: etcd ${number(median(theirs))} µs, Rhea ${number(median(ours))} µs`);
+    say(`  the JVM's CPU time for a step: ${both((round) => round.cpuUsPerStep, "µs")}`);
+    say(`  its compilers' time in a second: ${both((round) => round.compilingMs / seconds, "ms")}`);
     if (isWarm.includes(false)) say("  a JVM was still compiling: raise --jvm-warm-up");
   }
 }

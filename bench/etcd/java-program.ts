@@ -14,7 +14,7 @@ const OFFLINE_MAVEN = [
   `-Dmaven.repo.local=${process.env["MAVEN_DOWNLOADS"] ?? ""}`,
 ];
 
-interface JavaRound {
+export interface JavaRound {
   readonly perSec: number;
   /** Of the whole JVM. */
   readonly cpuUsPerStep: number;

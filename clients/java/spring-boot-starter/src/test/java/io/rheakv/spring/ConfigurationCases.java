@@ -21,6 +21,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
@@ -37,6 +38,7 @@ import org.springframework.boot.health.contributor.Health;
 import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.event.EventListener;
@@ -275,6 +277,22 @@ abstract class ConfigurationCases {
                 await().until(() -> plan.get().net() == 2);
                 awaitHealth(context, "UP", prefix);
             }
+        }
+    }
+
+    @Test
+    void isStaleAfterAListenersError() {
+        set("plan.net", "0");
+        try (var context = start(imported)) {
+            context.addApplicationListener(ApplicationListener.forPayload(_ -> {
+                throw new NoClassDefFoundError("Missing");
+            }));
+            var net = new AtomicInteger();
+            await().untilAsserted(() -> {
+                String health = healthOf(context).toString();
+                set("plan.net", "" + net.incrementAndGet());
+                assertThat(health).startsWith("STALE").contains("NoClassDefFoundError");
+            });
         }
     }
 

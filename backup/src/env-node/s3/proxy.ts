@@ -3,7 +3,7 @@ import { request as httpRequest, type ClientRequest, type OutgoingHttpHeaders } 
 import { Agent, request as httpsRequest, type RequestOptions } from "node:https";
 import { isIP } from "node:net";
 import { unescape } from "node:querystring";
-import type { Duplex } from "node:stream";
+import { addAbortSignal, type Duplex } from "node:stream";
 import { connect } from "node:tls";
 import { RheaError, bareHost, portOfUrl } from "@rhea/common";
 
@@ -53,7 +53,7 @@ export class ProxyAgent extends Agent {
 
   override createConnection(_options: RequestOptions, done: (error: Error | null, socket: Duplex) => void): undefined {
     const target = this.#target;
-    const { timeout = 0 } = this.#limits;
+    const { timeout = 0, signal } = this.#limits;
     const host = `${target.hostname}:${portOfUrl(target)}`;
     // Node's types demand a socket even with an error.
     const fail = done as (error: Error) => void;
@@ -63,10 +63,12 @@ export class ProxyAgent extends Agent {
     request.on("connect", ({ statusCode = 0 }, socket) => {
       socket.setTimeout(0);
       if (statusCode === 200) {
-        done(
-          null,
-          connect({ socket, host: bareHost(target.hostname), servername: serverName(target) }).setTimeout(timeout),
-        );
+        const tls = connect({ socket, host: bareHost(target.hostname), servername: serverName(target) });
+        const giveUp = () => tls.destroy(new Error(`stalled for ${timeout} ms`));
+        tls.setTimeout(timeout).on("timeout", giveUp).on("error", fail);
+        if (signal !== undefined) addAbortSignal(signal, tls);
+        // Node hangs up on a socket that has unread bytes when a request gets it, as it can during the handshake.
+        tls.once("secureConnect", () => done(null, tls.off("timeout", giveUp).off("error", fail)));
         return;
       }
       socket.destroy();

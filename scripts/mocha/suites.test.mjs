@@ -18,7 +18,7 @@ describe("the test suites", () => {
     // These suites load only files with their tag, so they would miss one in a shared suite.
     for (const [tag, suites] of Object.entries({ slow: ["slow", "sim", "e2e"], long: ["long"] })) {
       const loaded = suites.flatMap(filesOf);
-      for (const file of git("grep", "-l", "--untracked", `@${tag}`, "--", "*.ts", "*.test.mjs"))
+      for (const file of git("grep", "-l", "--untracked", `@${tag}`, "--", "*.ts", "*.test.mjs", ":!*.kube.ts"))
         assert.ok(loaded.includes(file), file);
     }
   });

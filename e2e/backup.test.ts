@@ -112,7 +112,7 @@ describe("backup and restore", function () {
     },
   );
 
-  it("undoes a mistaken delete from a continuous archive", async () => {
+  it("undoes a mistaken delete from a continuous archive @long", async () => {
     const { kv } = source;
     const directory = folder("continuous");
     const [status = ""] = await freeAddresses(1);

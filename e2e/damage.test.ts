@@ -39,7 +39,7 @@ describe("a cluster whose disks are hurt", function () {
     });
   const logOf = (name: string) => readFileSync(join(cluster.dataDir, "logs", `${name}.log`), "utf8");
 
-  it("starts no group that a flipped bit has hit, names file and offset, and PD builds the peer anew", async () => {
+  it("starts no group that a flipped bit has hit, names file and offset, and PD builds the peer anew @long", async () => {
     await fill(await cluster.start(), "flip");
     await untilAllApplied(cluster);
     await cluster.stop();
@@ -78,7 +78,7 @@ describe("a cluster whose disks are hurt", function () {
     assert.match(logOf(name), /: a block fails its checksum/);
   });
 
-  it("replaces a store whose older copy was brought back", async () => {
+  it("replaces a store whose older copy was brought back @long", async () => {
     await fill(await cluster.start(), "before");
     await cluster.stop();
     const directory = join(cluster.dataDir, "stores", "hurt-store-0");
@@ -95,7 +95,7 @@ describe("a cluster whose disks are hurt", function () {
     await check(kv, "after");
   });
 
-  it("replaces a store that has lost one of its two directories", async () => {
+  it("replaces a store that has lost one of its two directories @long", async () => {
     await fill(await cluster.start(), "half");
     await cluster.stop();
     rmSync(join(cluster.dataDir, "stores", "hurt-store-2", "log"), { recursive: true });

@@ -224,7 +224,7 @@ describe("the dashboard", function () {
     await seeHealth("Healthy");
   });
 
-  it("shows its true age, and no health, while its server is paused or after it has stopped", async () => {
+  it("shows its true age, and no health, while its server is paused or after it has stopped @long", async () => {
     const other = await serve("admin", "root");
     await page.clock.install();
     await page.goto(`${other.url}#/stores`);
@@ -244,7 +244,7 @@ describe("the dashboard", function () {
     await seeHealth("Unknown");
   });
 
-  it("keeps a short burst in the heat map", async () => {
+  it("keeps a short burst in the heat map @long", async () => {
     await open("heat?metric=writes");
     await see("Peak");
     const peak = page.locator("tr", { hasText: "→ hot/" }).locator('[data-label="Peak"]');
@@ -258,7 +258,7 @@ describe("the dashboard", function () {
     await until("the burst is shown", isShown, 70_000);
   });
 
-  it("lights up a hot range, and measures its latency", async () => {
+  it("lights up a hot range, and measures its latency @long", async () => {
     const writeUntil = (what: string, count: () => Promise<number>) =>
       until(
         what,
@@ -284,7 +284,7 @@ describe("the dashboard", function () {
     }
   });
 
-  it("names a keyspace and a user that are near or over quota, and stays healthy", async () => {
+  it("names a keyspace and a user that are near or over quota, and stays healthy @long", async () => {
     const { clientCas, client } = await newTenantCa("tenant-b");
     await kv.admin.keyspaces.create("tenant-b", { settings: { clientCas, quotaBytes: 1 << 20 } });
     await kv.putAll(Array.from({ length: 30 }, (_, at) => ({ key: `bills/z${at}`, value: Buffer.alloc(100_000) })));
@@ -316,7 +316,7 @@ describe("the dashboard", function () {
     );
   });
 
-  it("fits every view, and a tapped key's value, on a phone", async () => {
+  it("fits every view, and a tapped key's value, on a phone @long", async () => {
     await page.setViewportSize(PHONE);
     await kv.put(`${LONG_PREFIX}0001`, Buffer.alloc(40));
     for (const [view, content] of Object.entries({
@@ -496,7 +496,7 @@ describe("the dashboard", function () {
     await seeRow(/flags\/manual–/);
   });
 
-  it("pages through binary keys under a binary prefix", async () => {
+  it("pages through binary keys under a binary prefix @long", async () => {
     await Promise.all(Array.from({ length: 51 }, (_, i) => kv.put(Buffer.of(0xfe, 0, 0x80 + i), Buffer.of(0, 255, i))));
     await open("keys");
     await enterPrefix("\\q");

@@ -106,7 +106,7 @@ describe("declared data", function () {
     assert.deepEqual(await stored("ci/"), []);
   });
 
-  it("rheactl takes a folder, with a source in a subfolder", async () => {
+  it("rheactl takes a folder, with a source in a subfolder @long", async () => {
     const git = join(local.folder, "git");
     mkdirSync(join(git, "sources"), { recursive: true });
     writeFileSync(join(git, "data.yaml"), yaml([data("dir", { sources: [{ configMapRef: { name: "c" } }] })]));
@@ -149,7 +149,7 @@ describe("declared data", function () {
     assert.equal(await apply(3_000_000), "0 RheaData wide: 3 created\n");
   });
 
-  it("rheactl logs in to a keyspace with auth on", async () => {
+  it("rheactl logs in to a keyspace with auth on @long", async () => {
     await locked.send("UserAdd", { name: "root", password: "secret" });
     await locked.send("UserGrantRole", { user: "root", role: "root" });
     await locked.send("AuthEnable", {});
@@ -190,7 +190,7 @@ describe("declared data", function () {
     await lock.unlock();
   });
 
-  it("rheactl txn writes only if every check passes", async () => {
+  it("rheactl txn writes only if every check passes @long", async () => {
     await kv.put("txn/a", "1");
     const line = "txn check txn/a 1 absent txn/b get txn/a get txn/b del txn/a put txn/b";
     assert.match(await rheactl(line), /^2 .*the last operation has no value/);

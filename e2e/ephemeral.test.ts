@@ -144,7 +144,7 @@ wait
     assert.deepEqual(leftovers(), []);
   });
 
-  it("leaves no process and no file after SIGKILL", async () => {
+  it("leaves no process and no file after SIGKILL @long", async () => {
     const rhea = shell(`exec rhea --ephemeral team.yaml -- sh -c 'tail -f /dev/null & echo "pids $$ $!"; wait'`);
     const [, ...command] = await rhea.says(/^pids (\d+) (\d+)$/m);
     const pids = [...serverPids(), ...command.map(Number)];

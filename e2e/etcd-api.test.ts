@@ -261,7 +261,7 @@ describe("etcdctl on a keyspace", function () {
   afterEach(() => stopEtcds());
   const cluster = suiteCluster("etcdctl");
 
-  itWithEtcd("prints what it prints on a real etcd, and health reads the same", async () => {
+  itWithEtcd("prints what it prints on a real etcd, and health reads the same @long", async () => {
     const [[etcd, ...stores], skipsNew] = [await startBoth(cluster), isOld()];
     if (!skipsNew) await comparePages(etcd, stores[0]!);
     const lines = LINES.map((line) => (typeof line === "string" ? { line } : line)).filter(

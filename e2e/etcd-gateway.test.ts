@@ -148,7 +148,7 @@ describe("the JSON gateway", function () {
     assert.equal((await lines.next()).done, true);
   });
 
-  it("drops the lock waiters of a closed connection and a stopping leader, and keeps the others", async () => {
+  it("drops the lock waiters of a closed connection and a stopping leader, and keeps the others @long", async () => {
     const { leader, voters } = await cluster.placementOf("default");
     const follower = cluster.endpointOf(voters.find((store) => store !== leader)!);
     const lock = async (ID: number) => ({

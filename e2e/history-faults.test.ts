@@ -14,7 +14,7 @@ const [WRITERS, READERS, WRITES_PER_ROUND] = [4, 2, 120];
 const SKEW = `const store = /store-(\\d)/.exec(process.argv.join())?.[1] ?? 1, now = Date.now;
 Date.now = () => now() + 700 * (store - 1);`;
 
-describe("the history of keys in real processes", function () {
+describe("the history of keys in real processes @long", function () {
   this.timeout(900_000);
   const at = folderPerTest();
   const clusters: HandCluster[] = [];
@@ -78,5 +78,5 @@ describe("the history of keys in real processes", function () {
   }
 
   it("loses no version and tears no transaction", () => check(2));
-  it("holds through many faults @long", () => check(20));
+  it("holds through many faults", () => check(20));
 });

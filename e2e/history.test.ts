@@ -144,7 +144,7 @@ describe("rheactl history and rollback", function () {
     );
   });
 
-  it("purge a secret, but not who changed it, and show no history without a grant", async () => {
+  it("purge a secret, but not who changed it, and show no history without a grant @long", async () => {
     await keep("secrets");
     for (const text of ["leaked", "fresh"]) await root.put("billing/secrets/k", text);
     assert.match(

@@ -71,7 +71,7 @@ const hasNamespaces = hasIpv6 && spawnSync("unshare", [...UNSHARE, ONLY_IPV6]).s
   });
   after(() => void namespace.kill());
 
-  it("starts a cluster that serves rheactl and the etcd API", async () => {
+  it("starts a cluster that serves rheactl and the etcd API @long", async () => {
     try {
       assert.match(await inside(PROGRAMS.rhea, "--once"), /etcdctl --endpoints='\[::1\]:2379,/);
       await inside(PROGRAMS.rheactl, "put", "a", "1");

@@ -174,7 +174,7 @@ describe("existing etcd credentials", function () {
     await assert.rejects(ctl(billing(), `${as("clerk")} put big`, value), /request is too large/);
   });
 
-  itWithEtcd("admits passwords only while auth is on, also after a restore", async () => {
+  itWithEtcd("admits passwords only while auth is on, also after a restore @long", async () => {
     const url = orders[0]!;
     await assert.rejects(ctl(url, "get k"), /needs auth to be enabled/);
     const steps = ["put /app/a 1", "put /private/b 2", ...AUTH_SETUP];

@@ -72,7 +72,7 @@ describe("moving between etcd and a keyspace", function () {
     return (await launch(PROGRAMS.rheactl, [...flags(), "keyspace", "proxy", name]).says(/http:\S+(?=\n)/, 60_000))[0];
   }
 
-  itWithEtcd("a snapshot goes in, comes back out, and etcd serves it", async () => {
+  itWithEtcd("a snapshot goes in, comes back out, and etcd serves it @long", async () => {
     const [source] = await Promise.all([startEtcd(at("source")), cluster.start()]);
     const lease = await fillEtcd(source);
     const { revision, kvs } = await contentOf(source);

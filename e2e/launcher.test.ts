@@ -110,7 +110,7 @@ describe("rhea", function () {
     assert.deepEqual([without.code, without.out.includes("HTTP API")], [0, false]);
   });
 
-  it("does not report an outage in --status when PD is slow to answer", async () => {
+  it("does not report an outage in --status when PD is slow to answer @long", async () => {
     const { out } = await rhea(file, "--once", "--no-gateway", `--port-base=${await freeBase()}`);
     const pd = pidsIn(out)[0] ?? assert.fail(out);
     process.kill(pd, "SIGSTOP");
@@ -140,7 +140,7 @@ describe("rhea", function () {
     ["directly", 'exec node "$MAIN" --port-base $BASE'],
     ["through a shell", 'node "$MAIN" --port-base $BASE; true'],
   ]) {
-    it(`stops the built-in cluster of the current folder at SIGKILL of the npm that runs it ${how}`, async () => {
+    it(`stops the built-in cluster of the current folder at SIGKILL of the npm that runs it ${how} @long`, async () => {
       writeFileSync(join(folder, "package.json"), JSON.stringify({ scripts: { start: script } }));
       const env = { PATH: process.env["PATH"], HOME: folder, MAIN: PROGRAMS.rhea, BASE: String(await freeBase()) };
       const npm = spawn("npm", ["start", "--no-update-notifier"], { cwd: folder, env });
@@ -226,7 +226,7 @@ describe("rhea", function () {
     }
   });
 
-  (hasEtcdctl ? it : it.skip)("says how etcdctl reaches a keyspace of its file (needs etcdctl)", async () => {
+  (hasEtcdctl ? it : it.skip)("says how etcdctl reaches a keyspace of its file (needs etcdctl) @long", async () => {
     writeFileSync(file, EXAMPLE);
     const base = await freeBase();
     const { out } = await rhea(file, "--once", `--port-base=${base}`);

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { suiteCluster } from "./harness/local-cluster.js";
 import { until, rheactlOutput } from "./harness/process.js";
 
-describe("a local cluster that lost two of three data directories", function () {
+describe("a local cluster that lost two of three data directories @long", function () {
   this.timeout(180_000);
   const cluster = suiteCluster("recovery");
 

@@ -27,7 +27,7 @@ async function assertFails({ ended }: Running, why: RegExp): Promise<void> {
   assert.notEqual(code, 0);
 }
 
-describe("a live migration from etcd", function () {
+describe("a live migration from etcd @long", function () {
   this.timeout(2 * WAIT_MS);
   let cluster: KeyspaceCluster;
   let started: Move | undefined;
@@ -77,7 +77,7 @@ describe("a live migration from etcd", function () {
     await assert.rejects(move.etcdctl("del /data/1"), /corrupt cluster/);
   });
 
-  itWithEtcd("moves three members with auth and 200 MB, with the import killed midway @long", async () => {
+  itWithEtcd("moves three members with auth and 200 MB, with the import killed midway", async () => {
     const move = await start(3);
     await move.fill(200);
     await move.enableAuth();
@@ -96,38 +96,35 @@ describe("a live migration from etcd", function () {
     assert.match(await move.etcdctl("get /data/ --prefix --count-only -w fields", move.address), /"Count" : 50000/);
   });
 
-  itWithEtcd(
-    "outlasts restarts of both sides, repeats compactions, and starts over after missing one @long",
-    async () => {
-      const move = await start(1);
-      const following = await move.follow();
-      await move.etcd.restart();
-      for (const line of ["put a 2", "put a 3"]) await move.etcdctl(line);
-      // An import that has not reconnected yet would miss the compacted revision.
-      await untilRevision(3);
-      await move.etcdctl("compact 3");
-      await until("the compaction", async () => (await describeMoved())?.compactedRevision === 3, WAIT_MS);
-      const members = [...cluster.pids.keys()];
-      await cluster.stop(members, "SIGKILL");
-      await move.etcdctl("put b 4");
-      await following.says(/retrying: (?!etcd)/, WAIT_MS);
-      await cluster.start(members);
-      await untilRevision(4);
+  itWithEtcd("outlasts restarts of both sides, repeats compactions, and starts over after missing one", async () => {
+    const move = await start(1);
+    const following = await move.follow();
+    await move.etcd.restart();
+    for (const line of ["put a 2", "put a 3"]) await move.etcdctl(line);
+    // An import that has not reconnected yet would miss the compacted revision.
+    await untilRevision(3);
+    await move.etcdctl("compact 3");
+    await until("the compaction", async () => (await describeMoved())?.compactedRevision === 3, WAIT_MS);
+    const members = [...cluster.pids.keys()];
+    await cluster.stop(members, "SIGKILL");
+    await move.etcdctl("put b 4");
+    await following.says(/retrying: (?!etcd)/, WAIT_MS);
+    await cluster.start(members);
+    await untilRevision(4);
 
-      following.kill("SIGSTOP");
-      await move.etcd.restart();
-      for (const line of ["del a", "put b 6", "compact 6"]) await move.etcdctl(line);
-      following.kill("SIGCONT");
-      await assertFails(following, /COMPACTED: etcd has compacted past revision 4/);
-      await assertFails(move.rheactl("cutover"), /compacted past revision 4.*etcd takes writes/);
-      assert.match((await move.follow()).said(), /the copy starts over/);
-      const expected = await contentOf(move.address);
-      await move.cutOver(() => stopEtcds());
-      assert.deepEqual(await contentOf(move.address), expected);
-    },
-  );
+    following.kill("SIGSTOP");
+    await move.etcd.restart();
+    for (const line of ["del a", "put b 6", "compact 6"]) await move.etcdctl(line);
+    following.kill("SIGCONT");
+    await assertFails(following, /COMPACTED: etcd has compacted past revision 4/);
+    await assertFails(move.rheactl("cutover"), /compacted past revision 4.*etcd takes writes/);
+    assert.match((await move.follow()).said(), /the copy starts over/);
+    const expected = await contentOf(move.address);
+    await move.cutOver(() => stopEtcds());
+    assert.deepEqual(await contentOf(move.address), expected);
+  });
 
-  itWithEtcd("fails the import if its etcd still takes writes after the cutover @long", async () => {
+  itWithEtcd("fails the import if its etcd still takes writes after the cutover", async () => {
     const move = await start(1);
     const following = await move.follow();
     following.kill("SIGSTOP");
@@ -137,7 +134,7 @@ describe("a live migration from etcd", function () {
     await assertFails(following, /etcd takes writes too/);
   });
 
-  itWithEtcd("undoes a cutover that fails or is disturbed, and never opens a second copy @long", async () => {
+  itWithEtcd("undoes a cutover that fails or is disturbed, and never opens a second copy", async () => {
     const move = await start(1);
     await Promise.all([move.follow(), move.follow("second")]);
     const doing = (...lines: string[]) =>
@@ -170,7 +167,7 @@ describe("a live migration from etcd", function () {
   });
 
   for (const traffic of ["kubernetes", "etcd"])
-    itWithEtcd(`gives a linearizable history across the cutover, with ${traffic} traffic @long`, async () => {
+    itWithEtcd(`gives a linearizable history across the cutover, with ${traffic} traffic`, async () => {
       const move = await start(1);
       await move.follow();
       let movedAt = 0;
@@ -190,7 +187,7 @@ describe("a live migration from etcd", function () {
       assert.ok(movedAt > 10 && ((await describeMoved())?.revision ?? 0) > movedAt + 10);
     });
 
-  itWithEtcd("moves a running kube-apiserver, whose watches go on @long", async () => {
+  itWithEtcd("moves a running kube-apiserver, whose watches go on", async () => {
     const [move, server] = [await start(1), new Apiserver()];
     writeCredentials(cluster.folder);
     const [writes, stop] = [[] as WatchEvent[], new AbortController()];

@@ -14,7 +14,7 @@ const BAD = `export const plugin = ({ movePeer }) => ({
   checkers: { unsafe: ({ regionId, peers }) => movePeer(regionId, peers[0].storeId, peers[1].storeId, "two in one") },
 });`;
 
-describe("plugins of a real PD", function () {
+describe("plugins of a real PD @long", function () {
   this.timeout(180_000);
   const closers = closersPerTest();
   afterEach(killAll);

@@ -84,7 +84,7 @@ describe("a standby", function () {
   });
   const at = folderPerTest();
 
-  itWithEtcd("takes over everything in a switchover, and fences its primary in a forced failover", async () => {
+  itWithEtcd("takes over everything in a switchover, and fences its primary in a forced failover @long", async () => {
     await west.agent(`${to} --standby`);
     await catchesUp(west);
     await assert.rejects(west.kv.get("n/1", { timeoutMs: 2_000 }), REFUSED);

@@ -188,7 +188,8 @@ describe("the Go, Java and Python clients (need Go and .ci/install python-client
   it("miscounts through the same faults without sessions @long", () =>
     assert.rejects(countThroughFaults(200, { removesSessions: true }), /the count is wrong/));
 
-  it("installs the Go module from a Git URL, and runs its README", () => runGoReadme(folder("go"), gateways[0]!.url));
+  it("installs the Go module from a Git URL, and runs its README @long", () =>
+    runGoReadme(folder("go"), gateways[0]!.url));
 
   it("runs the README of the installed wheel", () => runPythonReadme(folder(), env, gateways[0]!.url));
 

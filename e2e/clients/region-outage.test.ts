@@ -34,7 +34,7 @@ async function place({ admin }: RheaClient, at: number, wanted: readonly string[
   await until("the replicas have moved", () => isPlaced().catch(() => false), WAIT_MS);
 }
 
-describe("clients of this release and the last (need Go, .ci/install python-client java, and Git history)", function () {
+describe("clients of this release and the last (need Go, .ci/install python-client java, and Git history) @long", function () {
   this.timeout(600_000);
   const folder = folderPerSuite();
   const drivers: Driver[] = [];

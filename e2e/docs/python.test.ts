@@ -21,7 +21,7 @@ function failureOf(program: string, ...args: string[]): string | undefined {
   return status === 0 ? undefined : `${program} ${args.join(" ")}: ${error?.message ?? stdout + stderr}`;
 }
 
-describe("examples/python (needs grpc-python from .ci/install)", function () {
+describe("examples/python (needs grpc-python from .ci/install) @long", function () {
   this.timeout(600_000);
   let closers: Closers | undefined;
   let cluster: TlsCluster;
@@ -160,7 +160,7 @@ describe("examples/python (needs grpc-python from .ci/install)", function () {
   });
 });
 
-describe("docs/guides/grpc.md", () => {
+describe("docs/guides/grpc.md @long", () => {
   it("retries the same codes as the example", () => {
     const codes = (text: string) => [...text.matchAll(/[`"]([A-Z_]{6,})[`"]/g)].map(([, code]) => code).sort();
     const example = readFileSync(inClone("examples/python/rhea.py"), "utf8");

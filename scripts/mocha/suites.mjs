@@ -38,15 +38,32 @@ function defaultSuiteOf(file) {
   return file.startsWith("e2e/") && file !== QUICK_E2E ? "e2e" : "quick";
 }
 
+const textOf = (/** @type {string} */ file) => readFileSync(join(ROOT, file), "utf8");
+
+/**
+ * Whether a file that has a process of its own tags each top-level `describe` as long. Other suites then do not start
+ * that process, and `long` runs all of its tests.
+ *
+ * @param {string} file
+ */
+export function isAllLong(file) {
+  if (defaultSuiteOf(file) === "quick") return false;
+  return (
+    textOf(file)
+      .match(/^describe\(.*/gm)
+      ?.every((line) => line.includes(LONG)) ?? false
+  );
+}
+
 /**
  * @param {string} file
  * @param {string} suite
  */
 function hasTestsOf(file, suite) {
-  const has = (/** @type {string} */ tag) => readFileSync(join(ROOT, file), "utf8").includes(tag);
+  const has = (/** @type {string} */ tag) => textOf(file).includes(tag);
   if (suite === "long") return has(LONG);
   if (suite === "slow") return defaultSuiteOf(file) === "quick" && has(SLOW);
-  return defaultSuiteOf(file) === suite;
+  return defaultSuiteOf(file) === suite && !isAllLong(file);
 }
 
 /**
@@ -75,7 +92,8 @@ export function jobsOf(suite, isChosen = () => true) {
       .filter((path) => /\.test\.(?:ts|mjs)$/.test(path) && !path.includes("/node_modules/"))
       .filter((path) => isChosen(path) && hasTestsOf(path, suite))
       .sort();
-    if (suite !== "quick" && suite !== "slow") return files.map((file) => ({ name: file, files: [file], grep }));
+    if (suite !== "quick" && suite !== "slow")
+      return files.map((file) => ({ name: file, files: [file], grep: isAllLong(file) ? "." : grep }));
     return files.length === 0 ? [] : [{ name: folder, files, grep }];
   });
 }

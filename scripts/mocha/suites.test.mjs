@@ -3,9 +3,10 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../setup.mjs";
-import { COMMANDS, jobsOf } from "./suites.mjs";
+import { COMMANDS, isAllLong, jobsOf } from "./suites.mjs";
 
 const filesOf = (/** @type {string} */ suite) => jobsOf(suite).flatMap(({ files }) => files);
+const firstGrepOf = (/** @type {string} */ suite) => jobsOf(suite, (file) => !isAllLong(file))[0]?.grep ?? "";
 const git = (/** @type {string[]} */ ...args) =>
   String(spawnSync("git", args, { cwd: ROOT }).stdout)
     .trim()
@@ -14,7 +15,8 @@ const git = (/** @type {string[]} */ ...args) =>
 describe("the test suites", () => {
   it("have every committed test file once (needs git) @slow", () => {
     const committed = git("ls-files", "-co", "--exclude-standard", "*.test.*");
-    assert.deepEqual(["quick", "sim", "e2e"].flatMap(filesOf).sort(), committed.sort());
+    const allLong = filesOf("long").filter(isAllLong);
+    assert.deepEqual([...["quick", "sim", "e2e"].flatMap(filesOf), ...allLong].sort(), committed.sort());
     // These suites load only files with their tag, so they would miss one in a shared suite.
     for (const [tag, suites] of Object.entries({ slow: ["slow", "sim", "e2e"], long: ["long"] })) {
       const loaded = suites.flatMap(filesOf);
@@ -24,7 +26,7 @@ describe("the test suites", () => {
   });
 
   it("select each title once @slow", () => {
-    const greps = [...COMMANDS.keys()].map((suite) => ({ suite, grep: new RegExp(jobsOf(suite)[0]?.grep ?? "") }));
+    const greps = [...COMMANDS.keys()].map((suite) => ({ suite, grep: new RegExp(firstGrepOf(suite)) }));
     const suitesOf = (/** @type {string[]} */ ...tags) => {
       const title = `a title\nof two lines ${tags.map((tag) => `@${tag}`).join(" ")}`;
       return greps.filter(({ grep }) => grep.test(title)).map(({ suite }) => suite);

@@ -53,7 +53,7 @@ describe("raft campaign", function () {
     assert.deepEqual(unseen, [], "no world was of these kinds");
   });
 
-  it("the same seed gives the same world", async () => {
+  it("the same seed gives the same world @long", async () => {
     for (const seed of [3, 6, 7, 11]) await assertReplays(runRaftSimulation, seed);
   });
 });

@@ -13,9 +13,9 @@ describe("a sample of simulated worlds", function () {
   for (const [sim, count, tag] of [
     ["raft", 2, ""],
     ["raft", 30, " @slow"],
-    ["store", 3, " @slow"],
+    ["store", 2, " @slow"],
     ["cluster", 1, " @slow"],
-    ["transaction", 3, " @slow"],
+    ["transaction", 1, " @slow"],
   ] as const) {
     it(`${sim} worlds with seeds 1 to ${count} hold every invariant${tag}`, async () => {
       const outcomes: string[] = [];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { policyCallsOf } from "@rhea/proto";
 import { setBoundary } from "../../harness/boundaries.js";
-import { WAIT_MS, type Entry } from "../driver.js";
+import type { Entry } from "../driver.js";
 import { LONG_MS, eventually, type Scenarios, type Scene } from "../scenario.js";
 
 function keepHistory({ kv, prefix }: Scene): Promise<void> {

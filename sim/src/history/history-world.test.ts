@@ -154,7 +154,7 @@ describe("the history of keys in a simulated cluster @slow", function () {
     assert.ok(await finish(policies.has(name)));
   });
 
-  it("agrees with a model through splits, merges, kills, trimming, rollbacks and a restore", async () => {
+  it("agrees with a model through splits, merges, kills, trimming, rollbacks and a restore @long", async () => {
     const numRuns = Number(process.env["HISTORY_SEEDS"] ?? 2);
     await fc.assert(fc.property(fc.noBias(fc.nat()), runWorld), { numRuns, endOnFailure: true });
   });

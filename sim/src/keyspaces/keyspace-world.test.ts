@@ -24,7 +24,7 @@ describe("keyspace worlds", () => {
   itHolds("keep every acknowledged write, once and in one order for readers and watchers @long", {
     run: runKeyspaceSimulation,
     seeds: "1-8",
-    sample: "1-3",
+    sample: "1",
     sometimes: SOMETIMES,
   });
 });

@@ -35,7 +35,7 @@ async function runSeeds(scenario: StandbyScenario, first: number, last: number):
 describe("standby simulations", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS + 60_000 * (LAST - FIRST));
 
-  it("switch over without a lost write or two writers", () => runSeeds("switchover", 1, 1));
+  it("switch over without a lost write or two writers @long", () => runSeeds("switchover", 1, 1));
 
   it("fail over to one restore point, and keep the diverged writes", () => runSeeds("failover", 1, 1));
 

@@ -22,6 +22,10 @@ class Gateway(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body.encode())
 
+    def do_POST(self):  # as a gateway of 0.4.0 answers any batch
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.respond(404, problem(404, "UNKNOWN_PATH"), ("Content-Type", "application/problem+json"))
+
     def do_GET(self):
         position = "later" if "Last-Event-ID" in self.headers else "first"
         events = f"event: progress\ndata: {{}}\nid: {position}\n\nevent: problem\ndata: {DENIED}\n\n"
@@ -37,6 +41,10 @@ class FailureTest(unittest.TestCase):
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         self.addCleanup(server.shutdown)
         self.kv = self.enterContext(Client(f"http://127.0.0.1:{server.server_port}"))
+
+    def test_says_to_upgrade_a_gateway_that_takes_no_batches(self):
+        with self.assertRaisesRegex(RheaError, "VERSION_UNSUPPORTED: .* upgrade the cluster first"):
+            self.kv.sequence("k")
 
     def test_a_failed_watch_has_the_position_of_its_last_progress(self):
         watch = self.kv.watch("k")

@@ -58,6 +58,9 @@ func gatewaysInVariable() (urls []string, err error) {
 	if list == "" {
 		return nil, err
 	}
+	if strings.Contains(list, "@") {
+		return nil, invalid("RHEA_ENDPOINTS: an endpoint must not have a user name or password")
+	}
 	for entry := range strings.SplitSeq(list, ",") {
 		if entry = strings.TrimSpace(entry); gatewayURL.MatchString(entry) {
 			urls = append(urls, entry)

@@ -20,6 +20,8 @@ export const credentialsDirOf = (env: Variables): string | undefined => read(env
  */
 export function pdEndpointsOf(env: Variables): string[] | undefined {
   const entries = read(env, "RHEA_ENDPOINTS")?.split(",");
+  if (entries?.some((entry) => entry.includes("@")))
+    throw new RheaError("INVALID_CONFIG", "RHEA_ENDPOINTS: an endpoint must not have a user name or password");
   const pd = entries?.map((entry) => entry.trim()).filter((entry) => !GATEWAY_URL.test(entry));
   const wrong = pd?.find((entry) => !HOST_PORT.test(entry));
   if (wrong !== undefined) {

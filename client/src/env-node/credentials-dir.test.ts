@@ -48,6 +48,7 @@ describe("credentialsDir", () => {
       [{ RHEA_ENDPOINTS: " " }, /RHEA_ENDPOINTS is empty/],
       [{ RHEA_ENDPOINTS: "https://gateway" }, /RHEA_ENDPOINTS has only gateways/],
       [{ RHEA_ENDPOINTS: "a:1,host" }, /RHEA_ENDPOINTS: "host" is neither/],
+      [{ RHEA_ENDPOINTS: "ada:hunter2@a:1" }, /^(?!.*hunter2).*user name or password/],
     ] as const)
       assert.throws(() => withCredentialsDir({}, env), { code: "INVALID_CONFIG", message });
   });

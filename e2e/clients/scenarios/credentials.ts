@@ -113,6 +113,9 @@ export const CREDENTIAL_SCENARIOS: Scenarios = {
     await assert.rejects(get({ RHEA_ENDPOINTS: "127.0.0.1:1" }), {
       message: /RHEA_ENDPOINTS has only addresses of PD/,
     });
+    await assert.rejects(get({ RHEA_ENDPOINTS: "ada:hunter2@127.0.0.1:1" }), {
+      message: /^(?![^]*hunter2)[^]*user name or password/,
+    });
     await assert.rejects(get({ RHEA_ENDPOINTS: proxy.url, RHEA_USER: " " }), { message: /RHEA_USER is empty/ });
   },
 

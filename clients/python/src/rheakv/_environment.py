@@ -57,6 +57,8 @@ def _variable(name: str) -> str | None:
 
 def _gateways_in(listed: str) -> list[str]:
     """Leaves out the addresses of PD, which are for the Node.js client and rheactl."""
+    if "@" in listed:
+        raise ValueError("RHEA_ENDPOINTS: an endpoint must not have a user name or password")
     urls = [entry for entry in map(str.strip, listed.split(",")) if not PD_ADDRESS.fullmatch(entry)]
     for url in urls:
         if not GATEWAY_URL.fullmatch(url):

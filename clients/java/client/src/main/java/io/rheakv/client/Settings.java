@@ -79,6 +79,9 @@ record Settings(
 
     /** Leaves out the addresses of PD, which are for the Node.js client and rheactl. */
     private static List<String> gatewaysIn(String list) {
+        if (list.contains("@")) {
+            throw Failure.invalid("RHEA_ENDPOINTS: an endpoint must not have a user name or password");
+        }
         var urls = new ArrayList<String>();
         for (String entry : split(list)) {
             if (GATEWAY_URL.matcher(entry).matches()) {

@@ -8,6 +8,7 @@ import { conditionOf, note, startFlux, startGitServer, startTeamProgram, until, 
 import type { Flux, GitServer, RheaClusterObject } from "../harness/index.js";
 
 const WAIT_MS = 4 * 60_000;
+const BALLAST = "/var/lib/rhea/ballast";
 const example = (file: string) => readFileSync(inClone(`examples/teams/${file}`), "utf8");
 
 describe("a change in approved steps", function () {
@@ -30,7 +31,8 @@ describe("a change in approved steps", function () {
 
   async function commit(memory: string, rollout: object, more: object = {}): Promise<void> {
     const cluster = parse(example("cluster.yaml")) as { spec: object };
-    const stores = { replicas: 3, resources: { limits: { memory } } };
+    const storage = { className: "sized", size: "1Gi", maxSize: "2Gi" };
+    const stores = { replicas: 3, storage, resources: { limits: { memory } } };
     Object.assign(cluster.spec, { pd: { replicas: 1 }, gateway: { replicas: 1 }, stores, rollout, ...more });
     writeFileSync(join(repository.folder, "cluster.yaml"), `${stringify(cluster)}---\n${example("user.yaml")}`);
     await repository.git("add", "--all");
@@ -61,6 +63,19 @@ describe("a change in approved steps", function () {
     await healthyForFlux();
     await startTeamProgram(billing);
     steady = billing.exec("app", ["/programs/team", "steady", "billing/"], { timeoutMs: 6 * WAIT_MS });
+  });
+
+  it("a volume grows, and Flux finds nothing to correct", async () => {
+    const declared = await demo.untilReady(WAIT_MS);
+    const sizes = (cluster?: RheaClusterObject) => cluster?.status?.stores?.map(({ volumeSize }) => volumeSize).join();
+    const inStore = (script: string) => platform.kubectl(["exec", "demo-store-0", "--", "node", "-e", script]);
+    await inStore(`for (let mib = 0; mib < 560; mib++) fs.appendFileSync("${BALLAST}", Buffer.alloc(2 ** 20))`);
+    await demo.until("the volume has grown", (cluster) => sizes(cluster) === "2Gi,1Gi,1Gi", WAIT_MS);
+    await inStore(`fs.rmSync("${BALLAST}")`);
+    await repository.git("commit", "--allow-empty", "--message", "Compare git with the cluster again");
+    await healthyForFlux();
+    const synced = await demo.get();
+    assert.deepEqual([synced?.metadata.generation, sizes(synced)], [declared.metadata.generation, "2Gi,1Gi,1Gi"]);
   });
 
   it("a change is previewed in mode Plan, and with no store approved", async () => {

@@ -55,15 +55,6 @@ func enforcePolicies(args []string) error {
 	if err != nil {
 		return err
 	}
-	for informer, handler := range map[cache.SharedIndexInformer]cache.ResourceEventHandler{
-		sources.pods:       controller.PodEventHandler(),
-		sources.namespaces: controller.NamespaceEventHandler(),
-		sources.policies:   controller.NetworkPolicyEventHandler(),
-	} {
-		if _, err := informer.AddEventHandler(handler); err != nil {
-			return err
-		}
-	}
 	heartbeats := make(chan *healthcheck.ControllerHeartbeat)
 	go func() {
 		for range heartbeats { // the controller blocks until each is received

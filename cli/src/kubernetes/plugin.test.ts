@@ -304,6 +304,12 @@ describe("kubectl rhea", () => {
     assert.equal(out, "drain demo-store-0\n  why:   3 too many\n  proof: 3 live stores\n  undo:  raise it\n");
   });
 
+  it("names the change that waits when the plan is empty", async () => {
+    const blocked = [{ object: "demo-store-0", reason: "the change of image is held", since: SINCE }];
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { blocked, rollout: { phase: "Held" } } });
+    assert.match((await plugin(["plan", "demo"])).out, /demo-store-0.*the change of image is held/);
+  });
+
   it("explains a store by its state, pod and events", async () => {
     const { out } = await plugin(["explain", "demo", "demo-store-2"]);
     assert.match(out, /demo-store-2 is Pending: no image/);

@@ -51,11 +51,12 @@ export async function showStatus({ kube, cli, output, wallMs }: PluginContext, n
 
 /** `plan NAME`: what the operator does next, or would do in mode Plan. */
 export async function showPlan(context: PluginContext, name: string): Promise<void> {
-  const { plan = [] } = (await findRheaCluster(context.kube, name)).status;
+  const { plan = [], blocked = [], rollout } = (await findRheaCluster(context.kube, name)).status;
   const steps = plan.map(
     ({ action, reason, proof, undo }) => `${action}\n  why:   ${reason}\n  proof: ${proof}\n  undo:  ${undo}\n`,
   );
-  await printText(context, plan, steps.join("") || "nothing to do\n");
+  const holds = rollout?.phase === "Held" ? blocked.map((entry) => `${blockedLine(entry, context.wallMs)}\n`) : [];
+  await printText(context, plan, steps.join("") || holds.join("") || "nothing to do\n");
 }
 
 /**

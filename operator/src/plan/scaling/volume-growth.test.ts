@@ -71,6 +71,13 @@ describe("a volume that fills", () => {
       assert.equal(sizeOf(filled(usedGib, { reported })), undefined, JSON.stringify(reported));
   });
 
+  it("calls for a higher maxSize once it is full at that size", () => {
+    const seen = filled(9.9, { reported: { isLowOnSpace: true } });
+    const regions = [region(5, [0, 1, 2], { isDiskFull: true })];
+    const full = { ...seen, view: view({ ...seen.view, regions }) };
+    assert.match(blockedOf(full, upTo("10Gi")), /only reads and deletes.*raise stores.storage.maxSize/);
+  });
+
   for (const sizeGib of [0.4, 1, 10, 1_000]) {
     it(`of ${sizeGib}Gi is reported before writes are refused, unless it can grow`, () => {
       const nearlyFull = filled(0.92 * (sizeGib - 0.25), { sizeGib });

@@ -13,7 +13,8 @@ import { hasOwnFilesystem, isGrowing } from "../scaling/volume-growth.js";
 const LEFT_RATIO = 0.1;
 
 /** Says how many regions accept only deletes, because of which stores, and what to do. Undefined if there are none. */
-export function describeDiskFull({ view }: Context): string | undefined {
+export function describeDiskFull(context: Context): string | undefined {
+  const { view } = context;
   const full = view?.regions.filter(({ isDiskFull }) => isDiskFull) ?? [];
   if (view === undefined || full.length === 0) return undefined;
   const holders = new Set(full.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
@@ -24,7 +25,7 @@ export function describeDiskFull({ view }: Context): string | undefined {
   const { name = "", space } = low[0] ?? {};
   const resume = space?.reserveBytes ? `; writes resume at ${bytesText(resumeBytes(space))}` : "";
   const figures = space === undefined ? "" : ` (on ${name}, ${describeSpace(low[0])}${resume})`;
-  const advice = "delete keys or add space (on Kubernetes, raise stores.storage.size or stores.replicas)";
+  const advice = `delete keys or add space (on Kubernetes, ${howToAddSpace(context)})`;
   return `${full.length} of ${view.regions.length} regions accept only reads and deletes, because disk space is low on ${names}${figures}: ${advice}`;
 }
 
@@ -50,10 +51,14 @@ export function checkSpace(context: Context): PlanPart {
   );
 }
 
+function howToAddSpace({ desired: { storeStorage } }: Context): string {
+  return `raise stores.storage.${storeStorage.maxSize === undefined ? "size" : "maxSize"} or add stores`;
+}
+
 /** Holds no exact figures, because each change of the text is a status write. */
 function warningOf(store: ClassifiedStore, context: Context): string | undefined {
   const { record, pd } = store;
-  const { storageBytes, storeStorage, logStorage } = context.desired;
+  const { storageBytes, logStorage } = context.desired;
   if (pd === undefined) return undefined;
   const refusal = "is nearly full, and the store refuses writes once only disk.reserveBytes is free";
   if (logStorage !== undefined && record.volume !== undefined && pd.logSpace && isNearlyFull(pd.logSpace, 0))
@@ -62,7 +67,7 @@ function warningOf(store: ClassifiedStore, context: Context): string | undefined
   if (!isOwn && pd.space !== undefined && isNearlyFull(pd.space, 0))
     return `the disk that holds its data ${refusal}: free space there`;
   if (isGrowing(store, context)) return undefined;
-  const advice = `raise stores.storage.${storeStorage.maxSize === undefined ? "size" : "maxSize"} or add stores`;
+  const advice = howToAddSpace(context);
   if (isOwn && pd.space !== undefined && isNearlyFull(pd.space, LEFT_RATIO)) return `its volume ${refusal}: ${advice}`;
   const bytes = record.volume?.capacityBytes ?? storageBytes;
   if (bytes === undefined || pd.usedBytes <= (1 - LEFT_RATIO) * bytes) return undefined;

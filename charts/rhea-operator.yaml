@@ -1076,7 +1076,7 @@ spec:
                         description: With Auto, the operator scales the gateways.
                           With External, it leaves the replicas of the Deployment
                           NAME-gateway to a HorizontalPodAutoscaler or to kubectl
-                          scale. Defaults to Auto.
+                          scale, but raises 0 to gateway.replicas. Defaults to Auto.
                         enum:
                         - Auto
                         - External
@@ -2501,9 +2501,11 @@ spec:
                     description: How many stores, and how many gateways, may get a
                       change. Raise it to approve the next ones; with 0, PD waits
                       too. After the first gateway, the others wait until it covers
-                      them all. It applies to every later change as well. Repairs,
-                      undos, reverts and kubectl rhea restart do not wait for it.
-                      Without it, all stores and gateways are updated.
+                      gateway.replicas or gateway.autoscale.maxReplicas, and in autoscale
+                      mode External until it is removed. It applies to every later
+                      change as well. Repairs, undos, reverts and kubectl rhea restart
+                      do not wait for it. Without it, all stores and gateways are
+                      updated.
                     format: int32
                     minimum: 0
                     type: integer
@@ -5913,4 +5915,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: ed828dafa26a11bfcf02aa510d042fa06c0e1481a6aa70fc7936f1bed01a9173
+# checksum: ee0f7cf80f04119e9cd12cf9d10055ab5169344ecc42cf907bee2f9db2382390

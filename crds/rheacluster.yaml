@@ -680,7 +680,7 @@ spec:
                       fieldPath: .windows
                   properties:
                     maxUpdated:
-                      description: How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated.
+                      description: How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers gateway.replicas or gateway.autoscale.maxReplicas, and in autoscale mode External until it is removed. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated.
                       type: integer
                       format: int32
                       minimum: 0
@@ -1088,7 +1088,7 @@ spec:
                           fieldPath: .maxReplicas
                       properties:
                         mode:
-                          description: With Auto, the operator scales the gateways. With External, it leaves the replicas of the Deployment NAME-gateway to a HorizontalPodAutoscaler or to kubectl scale. Defaults to Auto.
+                          description: With Auto, the operator scales the gateways. With External, it leaves the replicas of the Deployment NAME-gateway to a HorizontalPodAutoscaler or to kubectl scale, but raises 0 to gateway.replicas. Defaults to Auto.
                           type: string
                           enum: [Auto, External]
                         minReplicas:

@@ -130,7 +130,7 @@ function holdOf(step: "canary" | "all", gateways: ObservedGateways, context: Con
   const needsChangeToStart = gateways.pods.some((pod) => cannotStartOutdated(pod, context.now));
   if (needsChangeToStart) return undefined;
 
-  const approval = approvalHoldOf(member, step === "canary" ? 1 : gateways.main.replicas, context);
+  const approval = approvalHoldOf(member, step === "canary" ? 1 : maxGatewaysOf(context), context);
   if (approval !== undefined) return approval;
 
   const mayNeedChange = gateways.main.readyReplicas === 0;
@@ -138,6 +138,12 @@ function holdOf(step: "canary" | "all", gateways: ObservedGateways, context: Con
 
   const untilMs = gatewaySoakEndOf(context);
   return untilMs === undefined ? undefined : { phase: "Soaking", member, untilMs };
+}
+
+/** What an approval of all gateways must cover. The present number would let a scale-in approve the change. */
+export function maxGatewaysOf({ desired: { gateway } }: Context): number {
+  if (gateway?.autoscale === "External") return Infinity;
+  return gateway?.autoscale?.maxReplicas ?? gateway?.replicas ?? 0;
 }
 
 /** Whether it waits for something that the spec no longer names, such as a Secret that has been pruned. */

@@ -4,7 +4,7 @@ import { POD_GRACE_MS, seconds } from "../health/member-state.js";
 import type { Context } from "../health/store-health.js";
 import type { GatewayDeployment } from "../observed.js";
 import { dueChangeOf } from "./due.js";
-import { knownGateways } from "./gateways.js";
+import { knownGateways, maxGatewaysOf } from "./gateways.js";
 import type { Failure, RolloutState } from "./record.js";
 import { obstacleTo, planRestart } from "./restart.js";
 import { changeOf, memberNamed, membersOf, runsSpec, type Member } from "./revisions.js";
@@ -100,8 +100,8 @@ function reportHold(state: RolloutState & { phase: "Held" }, member: Member | un
   switch (state.reason) {
     case "MaxUpdated": {
       const followsCanary = member === undefined && context.rollout.gateways?.reached === "canary";
-      const goal = followsCanary ? `to ${main?.replicas ?? 0}, the number of gateways,` : "";
-      return held(`by rollout.maxUpdated, which is ${maxUpdated}; ${`raise that ${goal}`.trim()} to go on`);
+      const advice = followsCanary ? howToApproveGateways(context) : "raise that";
+      return held(`by rollout.maxUpdated, which is ${maxUpdated}; ${advice} to go on`);
     }
     case "Window":
       return state.untilMs === undefined
@@ -112,6 +112,13 @@ function reportHold(state: RolloutState & { phase: "Held" }, member: Member | un
     case "Blocked":
       return (member && obstacleTo(member, context)) ?? EMPTY_PLAN;
   }
+}
+
+function howToApproveGateways(context: Context): string {
+  const { autoscale } = context.desired.gateway ?? {};
+  if (autoscale === "External") return "the number of gateways has no known limit, so remove that";
+  const limit = autoscale === undefined ? "the number of gateways" : "gateway.autoscale.maxReplicas";
+  return `raise that to ${maxGatewaysOf(context)}, ${limit},`;
 }
 
 function reportUndone({ component, change, cause }: Failure, context: Context): PlanPart {

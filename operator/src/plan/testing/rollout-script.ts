@@ -4,7 +4,7 @@
  * annotation between any two steps, so the operator restarts all the time.
  */
 import { parseDuration } from "@rhea/common";
-import type { DesiredCluster } from "../../api/index.js";
+import { resolveCluster, type DesiredCluster, type RheaCluster } from "../../api/index.js";
 import { defined } from "../../defined.js";
 import { compareRevision, revisionIdOf, rolloutAnnotation, rolloutOf, type PodSettings } from "../../specs/index.js";
 import { describeStep, type Action } from "../action.js";
@@ -53,7 +53,7 @@ const kindOf = (name: string) => name.split("-")[1] as Kind;
 
 export class RolloutScript {
   readonly #spec: Record<Kind, PodSettings> = { pd: FIRST, store: FIRST, gateway: FIRST };
-  #desired: Partial<DesiredCluster> = {};
+  #desired: Partial<DesiredCluster> = gatewayWith();
   readonly #pods = new Map([...MEMBERS, ...GATEWAYS].map((name) => [name, podWith(FIRST, true)]));
   readonly #served = new Map(MEMBERS.map((name) => [name, FIRST]));
   readonly #leases = new Set<string>();
@@ -91,12 +91,14 @@ export class RolloutScript {
     };
     const resources = value === "default" ? "" : JSON.stringify({ limits: { memory: value } });
     const shut = [{ start: "09:00", durationMs: 3_600_000, timeZone: "UTC" }];
+    const autoscale = subject === "External" ? ({ mode: subject } as const) : { maxReplicas: Number(subject) };
     const commands: Readonly<Record<string, () => unknown>> = {
       "limit-memory": () => edit(subject, { resources }),
       "certificate-secret": () => edit("gateway", { certificateSecret: subject }),
       "cannot-mount": () => Object.assign(pod(), { isPending: true, isReady: false }),
       restart: () => edit("pd,store,gateway", { restartedAt: "now" }),
       "max-updated": () => (this.#desired = { ...this.#desired, maxUpdated: Number(subject) }),
+      "autoscale-gateways": () => (this.#desired = { ...this.#desired, ...gatewayWith(autoscale) }),
       "window-at-nine": () => (this.#desired = { ...this.#desired, windows: shut }),
       mode: () => (this.#desired = { ...this.#desired, mode: subject as DesiredCluster["mode"] }),
       wait: () => (this.#elapsedMs += parseDuration(subject).value ?? fail(`no duration: ${subject}`)),
@@ -239,6 +241,11 @@ export class RolloutScript {
     this.#pods.set(name, podWith(settings));
     return `start ${name} with ${limitOf(settings)}`;
   }
+}
+
+function gatewayWith(autoscale?: NonNullable<RheaCluster["spec"]["gateway"]>["autoscale"]): Partial<DesiredCluster> {
+  const spec = { stores: { replicas: 3 }, gateway: defined({ autoscale }) };
+  return defined({ gateway: resolveCluster({ metadata: { name: "demo" }, spec }, 1).gateway });
 }
 
 function limitOf({ resources = "" }: PodSettings): string {

@@ -271,7 +271,7 @@ export interface RolloutWindow {
 
 /** RolloutSpec controls rolling restarts. */
 export interface RolloutSpec {
-  /** How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated. */
+  /** How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers gateway.replicas or gateway.autoscale.maxReplicas, and in autoscale mode External until it is removed. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated. */
   readonly maxUpdated?: number;
   /** Maintenance windows. A member's restart for a change begins only while one is open. Repairs, undos, reverts and kubectl rhea restart do not wait for one. Without it, restarts begin at any time. */
   readonly windows?: readonly RolloutWindow[];
@@ -433,7 +433,7 @@ export interface DataGrant {
 
 /** GatewayAutoscaleSpec scales the gateways with their load. If unset, gateway.replicas sets their number. */
 export interface GatewayAutoscaleSpec {
-  /** With Auto, the operator scales the gateways. With External, it leaves the replicas of the Deployment NAME-gateway to a HorizontalPodAutoscaler or to kubectl scale. Defaults to Auto. */
+  /** With Auto, the operator scales the gateways. With External, it leaves the replicas of the Deployment NAME-gateway to a HorizontalPodAutoscaler or to kubectl scale, but raises 0 to gateway.replicas. Defaults to Auto. */
   readonly mode?: "Auto" | "External";
   /** Minimum number of gateways. Defaults to 2. */
   readonly minReplicas?: number;
@@ -3132,7 +3132,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ],
           "properties": {
             "maxUpdated": {
-              "description": "How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers them all. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated.",
+              "description": "How many stores, and how many gateways, may get a change. Raise it to approve the next ones; with 0, PD waits too. After the first gateway, the others wait until it covers gateway.replicas or gateway.autoscale.maxReplicas, and in autoscale mode External until it is removed. It applies to every later change as well. Repairs, undos, reverts and kubectl rhea restart do not wait for it. Without it, all stores and gateways are updated.",
               "type": "integer",
               "format": "int32",
               "minimum": 0
@@ -3721,7 +3721,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ],
               "properties": {
                 "mode": {
-                  "description": "With Auto, the operator scales the gateways. With External, it leaves the replicas of the Deployment NAME-gateway to a HorizontalPodAutoscaler or to kubectl scale. Defaults to Auto.",
+                  "description": "With Auto, the operator scales the gateways. With External, it leaves the replicas of the Deployment NAME-gateway to a HorizontalPodAutoscaler or to kubectl scale, but raises 0 to gateway.replicas. Defaults to Auto.",
                   "type": "string",
                   "enum": [
                     "Auto",

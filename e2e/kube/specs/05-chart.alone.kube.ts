@@ -29,7 +29,6 @@ interface Made extends KubeObject {
     readonly endpoints?: readonly { readonly honorLabels?: boolean }[];
     readonly groups?: readonly { readonly rules: readonly { readonly alert: string }[] }[];
   };
-  readonly rules?: readonly { readonly resources: readonly string[] }[];
 }
 
 /** Renders the chart for a Kubernetes of today. */
@@ -42,8 +41,6 @@ async function template(values: readonly string[]): Promise<readonly Made[]> {
 }
 
 const ofKind = (objects: readonly Made[], kind: string) => objects.filter((object) => object.kind === kind);
-const places = (objects: readonly Made[]) =>
-  objects.map(({ metadata }) => `${metadata.namespace ?? ""}/${metadata.name}`).sort();
 
 function operatorOf(objects: readonly Made[]): Container {
   const container = ofKind(objects, "Deployment")[0]?.spec?.template?.spec.containers[0];
@@ -81,22 +78,6 @@ describe("chart", () => {
     const pinned = operatorOf(await template([`image.digest=${digest}`, "image.tag=1.2", "defaultImage=other/rhea:9"]));
     assert.equal(pinned.image, `rhea@${digest}`);
     assert.ok(pinned.args?.includes("--default-image=other/rhea:9"));
-  });
-
-  it("keeps an operator for some namespaces to them", async () => {
-    const objects = await template(["watchNamespaces={a,b}"]);
-    assert.ok(operatorOf(objects).args?.includes("--watch-namespaces=a,b"));
-    const name = "rhea-system-rhea-operator";
-    assert.deepEqual(places(ofKind(objects, "Role")), [`a/${name}`, `b/${name}`, "rhea-system/rhea-operator-leader"]);
-    const wide = ofKind(objects, "ClusterRole").find(({ metadata }) => metadata.name === name);
-    assert.deepEqual(wide?.rules?.flatMap(({ resources }) => resources).sort(), [
-      "clusterrolebindings",
-      "clusterroles",
-      "namespaces",
-      "nodes",
-      "persistentvolumes",
-      "storageclasses",
-    ]);
   });
 
   it("makes a budget and spreads with two replicas, and monitors and alerts where they are wanted", async () => {

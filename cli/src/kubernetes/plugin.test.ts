@@ -310,6 +310,12 @@ describe("kubectl rhea", () => {
     assert.match((await plugin(["plan", "demo"])).out, /demo-store-0.*the change of image is held/);
   });
 
+  it("explains a cluster by its abnormal conditions only", async () => {
+    const conditions = ["Ready", "Reconciling", "Stalled"].map((type) => ({ type, status: "False", message: "why" }));
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { conditions } });
+    assert.deepEqual((await plugin(["explain", "demo"])).out.match(/^\w+=.*/gm), ["Ready=False: why"]);
+  });
+
   it("explains a store by its state, pod and events", async () => {
     const { out } = await plugin(["explain", "demo", "demo-store-2"]);
     assert.match(out, /demo-store-2 is Pending: no image/);

@@ -15,6 +15,9 @@ import {
 } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
 
+/** The other conditions are abnormal unless they are true. */
+const ABNORMAL_IF_TRUE: readonly string[] = ["Reconciling", "Stalled", "Blocked"];
+
 /** `status NAME`: the conditions in words, members and stores. */
 export async function showStatus({ kube, cli, output, wallMs }: PluginContext, name: string): Promise<void> {
   const cluster = await findRheaCluster(kube, name);
@@ -70,11 +73,10 @@ export async function explain(context: PluginContext, name: string, storeName: s
   const pods = await listPods(kube, cluster);
   const names = storeName === undefined ? [name, ...pods.map(podName)] : [storeName];
   const { blocked = [], conditions = [], stores = [], plan = [] } = cluster.status;
-  // Only unhealthy conditions are findings: Stalled and Blocked if they are true, and the others if they are not.
   const findings =
     store === undefined
       ? conditions
-          .filter(({ type, status }) => (status === "True") === (type === "Stalled" || type === "Blocked"))
+          .filter(({ type, status }) => (status === "True") === ABNORMAL_IF_TRUE.includes(type))
           .map(({ type, status, message }) => `${type}=${status}: ${message}`)
       : [
           explainStore(store, stores),

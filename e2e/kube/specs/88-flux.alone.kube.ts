@@ -198,8 +198,13 @@ describe("examples/gitops under Flux", function () {
     await platform.kubectl(["wait", "--for=condition=Ready", "rheastores", "--all"]);
   });
 
-  it("the team's namespace returns too", async () => {
+  it("the team's namespace returns too, and gets its data once the cluster names it", async () => {
     await team.remove("Namespace", "billing", { waitMs: WAIT_MS });
+    const reason = async () => conditionOf(await team.get<RheaClusterObject>("RheaUser", "app"), "Ready")?.reason;
+    await wait("the prefix is refused", async () => (await reason()) === "PrefixReserved");
+    const grants = "allowedNamespaces: [billing] }\n  dataGrants: [{ namespace: billing, prefix: billing/ }]";
+    edit("clusters/demo.yaml", "etcd: { enabled: true }", `etcd: { enabled: true, ${grants}`);
+    await commit("Give the team its data again");
     await wait("the application has prices", async () => (await prices()).length > 0);
     assert.deepEqual(await etcdGet(await keyspaceFiles(team, "invoices"), "invoices/2"), ["not in git"]);
   });

@@ -203,10 +203,18 @@ describe("the chart (needs helm)", function () {
   });
 
   it("with watchNamespaces, grants nothing on Rhea's resources cluster-wide", () => {
-    type Rbac = Manifest & { roleRef?: { name: string }; rules?: { resources: string[] }[] };
-    const objects: Rbac[] = render({ watchNamespaces: ["tenant"] }, CHART, "--kube-version=1.33.0");
+    type Rbac = Manifest & { roleRef?: { name: string }; rules?: Record<"apiGroups" | "resources", string[]>[] };
+    const objects: Rbac[] = render({ watchNamespaces: ["other", "tenant"] }, CHART, "--kube-version=1.33.0");
     const bound = objects.filter(({ kind }) => kind === "ClusterRoleBinding").map(({ roleRef }) => roleRef?.name);
     const roles = objects.filter(({ kind, metadata }) => kind === "ClusterRole" && bound.includes(metadata.name));
+    const groups = new Set(roles.flatMap(({ rules = [] }) => rules.flatMap(({ apiGroups }) => apiGroups)));
+    assert.deepEqual([...groups].sort(), [
+      "",
+      "authentication.k8s.io",
+      "certificates.k8s.io",
+      "rbac.authorization.k8s.io",
+      "storage.k8s.io",
+    ]);
     const resources = new Set(roles.flatMap(({ rules = [] }) => rules.flatMap((rule) => rule.resources)));
     assert.deepEqual([...resources].sort(), [
       "certificatesigningrequests",
@@ -225,9 +233,9 @@ describe("the chart (needs helm)", function () {
       ofKind(objects, "Role")
         .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`)
         .sort(),
-      ["rhea-system/rhea-operator-leader", "tenant/rhea-system-rhea-operator"],
+      ["other/rhea-system-rhea-operator", "rhea-system/rhea-operator-leader", "tenant/rhea-system-rhea-operator"],
     );
-    assert.ok(podOf(objects).containers[0].args.includes("--watch-namespaces=tenant"));
+    assert.ok(podOf(objects).containers[0].args.includes("--watch-namespaces=other,tenant"));
     const name = ofKind(objects, "RoleBinding").find(({ metadata }) => metadata.namespace === "tenant")?.metadata.name;
     assert.deepEqual(podOf(objects).containers[0].env.at(-1), { name: "RHEA_ROLE_BINDING", value: name });
     assert.ok(ofKind(objects, "ClusterRole").some(({ metadata }) => metadata.name === `${name}-finalizers`));

@@ -10,7 +10,7 @@ const WAIT_MS = 120_000;
 const VALUE_BYTES = 1 << 20;
 const VALUES_PER_IMPORT = 24;
 
-describe("a store on a volume of 600 MiB @long", function () {
+describe("a store on a volume of 600 MiB (needs root, to mount it) @long", function () {
   this.timeout(3 * WAIT_MS);
   const spec = { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { replicas: 1 } } as const;
   const cluster = new OperatedCluster({ source: { cluster: resource("RheaCluster", "small", spec) } });
@@ -18,7 +18,7 @@ describe("a store on a volume of 600 MiB @long", function () {
   before(function () {
     mkdirSync(cluster.dataDir);
     isMounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=600m", "none", cluster.dataDir]).status === 0;
-    if (!isMounted) this.skip(); // only root can mount
+    if (!isMounted) this.skip();
   });
   after(async () => {
     await cluster.stop();
